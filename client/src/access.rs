@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use cortado_protocol::access::{Access, AccessRequest, Scopes, ScramKeys, Token};
+use cortado_protocol::access::{Access, AccessRequest, Expiries, Scopes, ScramKeys, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
@@ -65,12 +65,36 @@ pub struct NewToken {
 /// [`Error::BadInput`] if the name can't be one, or the role is that of a publisher; otherwise like
 /// [`Cluster::request`].
 pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<NewToken, Error> {
-    if role == Role::Publisher {
-        return make_publisher_token(cluster, name, &[]).await;
+    add_token(cluster, (name, role), &[], None).await
+}
+
+/// Makes a token that may expire, at a time in milliseconds since the Unix epoch. Only a publisher has streams.
+pub(crate) async fn add_token(
+    cluster: &Cluster,
+    (name, role): (&str, Role),
+    streams: &[String],
+    expires_ms: Option<u64>,
+) -> Result<NewToken, Error> {
+    if role != Role::Publisher && !streams.is_empty() {
+        return Err(Error::BadInput(format!(
+            "--stream does not limit the role {role}: use --role publisher"
+        )));
+    }
+    if role == Role::Publisher && !(1..=Access::STREAMS).contains(&streams.len()) {
+        return Err(Error::BadInput(format!(
+            "a publisher posts to 1 to {} streams: name each with --stream NAME",
+            Access::STREAMS
+        )));
     }
     let (token, made) = new_token(name, role)?;
-    accepted(cluster, AccessRequest::AddWithScram(token, scram_keys(name, &made.text))).await?;
-    Ok(NewToken { has_scram: true, ..made })
+    let keys = (role != Role::Publisher).then(|| scram_keys(name, &made.text));
+    let request = match (expires_ms, keys) {
+        (Some(unix_ms), _) => AccessRequest::AddExpiring(token, streams.to_vec(), keys, unix_ms),
+        (None, Some(keys)) => AccessRequest::AddWithScram(token, keys),
+        (None, None) => AccessRequest::AddPublisher(token, streams.to_vec()),
+    };
+    accepted(cluster, request).await?;
+    Ok(NewToken { has_scram: keys.is_some(), ..made })
 }
 
 /// The keys by RFC 5802, section 3.
@@ -100,15 +124,7 @@ pub async fn make_publisher_token(
     name: &str,
     streams: &[String],
 ) -> Result<NewToken, Error> {
-    if !(1..=Access::STREAMS).contains(&streams.len()) {
-        return Err(Error::BadInput(format!(
-            "a publisher posts to 1 to {} streams: name each with --stream NAME",
-            Access::STREAMS
-        )));
-    }
-    let (token, made) = new_token(name, Role::Publisher)?;
-    accepted(cluster, AccessRequest::AddPublisher(token, streams.to_vec())).await?;
-    Ok(made)
+    add_token(cluster, (name, Role::Publisher), streams, None).await
 }
 
 /// A random token: as nodes keep it, and as its holder gets it.
@@ -146,6 +162,22 @@ pub async fn tokens_with_streams(cluster: &Cluster) -> Result<(Vec<Token>, Scope
         // Nodes that know no publishers send no tail.
         (ClientResponse::Access(tokens), tail) => {
             Ok((tokens, frame::first_of_postcard(&tail).unwrap_or_default()))
+        }
+        (other, _) => Err(unexpected(&other)),
+    }
+}
+
+/// The same, with the times at which tokens expire.
+pub(crate) async fn tokens_with_expiries(
+    cluster: &Cluster,
+) -> Result<(Vec<Token>, (Scopes, Expiries)), Error> {
+    if !cortado_sdk::views::has_protocol_25(cluster).await? {
+        let (tokens, scopes) = tokens_with_streams(cluster).await?;
+        return Ok((tokens, (scopes, Expiries::new())));
+    }
+    match cluster.request(&ClientRequest::Access(AccessRequest::ListExpiring)).await? {
+        (ClientResponse::Access(tokens), tail) => {
+            Ok((tokens, frame::from_postcard(&tail).map_err(internal)?))
         }
         (other, _) => Err(unexpected(&other)),
     }

@@ -195,9 +195,9 @@ async fn run_with(
             chaos_command::run(cluster, global.cluster.as_deref(), command, output).await
         }
         Command::Init(InitArguments {
-            more: Some(InitCommand::Token { name, role, streams }),
+            more: Some(InitCommand::Token { name, role, streams, expires }),
             ..
-        }) => access_command::token(&cluster, (&name, role), &streams, output).await,
+        }) => access_command::token(&cluster, (&name, role), &streams, expires, output).await,
         Command::Tokens => access_command::tokens(&cluster, output).await,
         Command::Revoke { what } => access_command::revoke(&cluster, &what, output).await,
         Command::Local(_) | Command::Gen(_) | Command::Init(_) | Command::Completions { .. } => {

@@ -4,8 +4,9 @@ mod lanes;
 
 use std::cell::Cell;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::thread::JoinHandle;
+use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -31,15 +32,21 @@ const PLANNERS: usize = 3;
 /// The stack of each thread. Schemas are compiled by recursion. Only the pages that are used take memory.
 const STACK_BYTES: usize = 16 << 20;
 
+/// Pause between two looks for [guests](Lanes::guest).
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
 /// Fixed pools of threads, each of which runs its tasks in the order of `lanes.rs`. Planning can't pause, so it has its own.
 pub struct Workers {
-    /// Long tasks, and short ones that are bulk.
-    queue: Arc<Queue>,
+    /// The tasks of jobs and statements. They take no thread of the other pools.
+    jobs: Arc<Queue>,
+    /// The long tasks of streams, and their short ones that are bulk.
+    streams: Arc<Queue>,
     /// The other short tasks. A bulk task keeps its thread for many milliseconds, and a post or a look-up must not wait for that.
     quick: Arc<Queue>,
     plannings: Arc<Queue>,
     /// The plannings that events wait for. They have one thread.
     stream_plannings: Arc<Queue>,
+    stopping: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
@@ -49,10 +56,12 @@ struct Queue {
 }
 
 /// Reads records for tasks. A task reports a record that can't be read.
+#[derive(Clone)]
 struct LogRecords {
     log: LogReader,
     scratch: Arc<ScratchSpace>,
     queue: Arc<Queue>,
+    stopping: Arc<AtomicBool>,
     /// Held by the thread that maps a batch which takes much memory.
     alone: Arc<Mutex<()>>,
     done: UnboundedSender<Done>,
@@ -69,14 +78,15 @@ struct Slice {
     began: Instant,
     /// The bytes that the whole task reads.
     reads: u64,
+    account: u64,
     /// How much longer than its slices the tasks between them took. Only when there is nothing left of it comes the
     /// next one, so that they take half of the time at most.
     ahead: Duration,
 }
 
 impl Slice {
-    fn first(reads: u64) -> Self {
-        Self { began: Instant::now(), reads, ahead: Duration::ZERO }
+    fn first(reads: u64, account: u64) -> Self {
+        Self { began: Instant::now(), reads, account, ahead: Duration::ZERO }
     }
 }
 
@@ -101,7 +111,7 @@ impl Records for LogRecords {
     }
 
     fn scratch_file(&self) -> Result<Arc<dyn ScratchFile>, ScratchError> {
-        self.scratch.create()
+        self.scratch.create(self.slice.get().account)
     }
 
     fn takes(&self, bytes: usize) {
@@ -113,15 +123,15 @@ impl Records for LogRecords {
         work();
     }
 
-    fn is_stopping(&self) -> bool {
-        lock(&self.queue.lanes).closed
+    fn stopping(&self) -> Option<Arc<AtomicBool>> {
+        Some(Arc::clone(&self.stopping))
     }
 
     fn between(&self) {
         let mut slice = self.slice.get();
         slice.ahead = slice.ahead.saturating_sub(slice.began.elapsed());
         while slice.ahead.is_zero()
-            && let Some(task) = self.queue.between(slice.reads)
+            && let Some(task) = self.queue.between(slice)
         {
             let began = Instant::now();
             self.run(task);
@@ -134,11 +144,11 @@ impl Records for LogRecords {
 
 impl LogRecords {
     /// Runs a task and sends its output, or does not if the process ends.
-    fn run(&self, Waiting { id, task, reads }: Waiting) {
+    fn run(&self, Waiting { id, task, reads, account }: Waiting) {
         let short = task.is_short();
-        self.slice.set(Slice::first(reads));
+        self.slice.set(Slice::first(reads, account));
         let output = self.perform(task);
-        self.queue.done(short);
+        self.queue.done(id, short);
         let _ = self.done.send((id, output));
     }
 
@@ -184,12 +194,12 @@ impl Queue {
         }
     }
 
-    fn between(&self, reads: u64) -> Option<Waiting> {
-        lock(&self.lanes).between(reads, Instant::now())
+    fn between(&self, slice: Slice) -> Option<Waiting> {
+        lock(&self.lanes).between(slice.reads, slice.account, Instant::now())
     }
 
-    fn done(&self, short: bool) {
-        lock(&self.lanes).done(short, Instant::now());
+    fn done(&self, id: u64, short: bool) {
+        lock(&self.lanes).done(id, Instant::now());
         if !short {
             self.news.notify_one();
         }
@@ -202,7 +212,7 @@ impl Queue {
 }
 
 impl Workers {
-    /// Starts two pools of `count` threads, at least one, and the threads that plan.
+    /// Starts three pools of `count` threads, at least one, and the threads that plan.
     ///
     /// # Errors
     /// If the system refuses a thread.
@@ -214,33 +224,40 @@ impl Workers {
         at_work: &AtWork,
     ) -> io::Result<Self> {
         let count = count.max(1);
-        let [queue, quick, plannings, stream_plannings] =
-            [count, count, PLANNERS, 1].map(Queue::new);
-        let mut workers = Self { queue, quick, plannings, stream_plannings, threads: Vec::new() };
-        let threads = (0..count)
-            .map(|number| (format!("worker-{number}"), &workers.queue))
-            .chain((0..count).map(|number| (format!("quick-{number}"), &workers.quick)))
+        let [jobs, streams, quick, plannings, stream_plannings] =
+            [count, count, count, PLANNERS, 1].map(Queue::new);
+        let (stopping, threads, alone) = Default::default();
+        let mut workers =
+            Self { jobs, streams, quick, plannings, stream_plannings, stopping, threads };
+        let records = |queue: &Arc<Queue>| LogRecords {
+            log: log.clone(),
+            scratch: Arc::clone(scratch),
+            queue: Arc::clone(queue),
+            stopping: Arc::clone(&workers.stopping),
+            alone: Arc::clone(&alone),
+            done: done.clone(),
+            meters: Arc::clone(meters),
+            at_work: at_work.clone(),
+            within: Cell::default(),
+            slice: Cell::new(Slice::first(0, 0)),
+        };
+        let pools =
+            [("worker", &workers.jobs), ("stream", &workers.streams), ("quick", &workers.quick)];
+        let threads = pools
+            .into_iter()
+            .flat_map(|(name, queue)| {
+                (0..count).map(move |number| (format!("{name}-{number}"), queue))
+            })
             .chain((0..PLANNERS).map(|number| (format!("planner-{number}"), &workers.plannings)))
             .chain([("stream-planner".to_owned(), &workers.stream_plannings)]);
-        let alone = Arc::default();
         for (name, queue) in threads {
-            let records = LogRecords {
-                log: log.clone(),
-                scratch: Arc::clone(scratch),
-                queue: Arc::clone(queue),
-                alone: Arc::clone(&alone),
-                done: done.clone(),
-                meters: Arc::clone(meters),
-                at_work: at_work.clone(),
-                within: Cell::default(),
-                slice: Cell::new(Slice::first(0)),
-            };
-            let thread = std::thread::Builder::new()
-                .name(name)
-                .stack_size(STACK_BYTES)
-                .spawn(move || run(&records))?;
-            workers.threads.push(thread);
+            let records = records(queue);
+            workers.threads.push(thread(name).spawn(move || run(&records))?);
         }
+        let pools = pools.map(|(_, queue)| records(queue));
+        workers
+            .threads
+            .push(Builder::new().name("guests".to_owned()).spawn(move || admit_guests(&pools))?);
         Ok(workers)
     }
 
@@ -250,7 +267,8 @@ impl Workers {
             Task::Plan(planning) if planning.holds_events() => &self.stream_plannings,
             Task::Plan(_) => &self.plannings,
             _ if is_quick(&task) => &self.quick,
-            _ => &self.queue,
+            _ if task.is_of_job() => &self.jobs,
+            _ => &self.streams,
         };
         queue.push(id, task);
     }
@@ -258,10 +276,12 @@ impl Workers {
 
 impl Drop for Workers {
     fn drop(&mut self) {
-        [&self.queue, &self.quick, &self.plannings, &self.stream_plannings]
+        self.stopping.store(true, Ordering::Relaxed);
+        [&self.jobs, &self.streams, &self.quick, &self.plannings, &self.stream_plannings]
             .iter()
             .for_each(|queue| queue.close());
         for thread in self.threads.drain(..) {
+            thread.thread().unpark();
             let _ = thread.join();
         }
     }
@@ -272,4 +292,29 @@ fn run(records: &LogRecords) {
     while let Some(task) = records.queue.next() {
         records.run(task);
     }
+}
+
+fn thread(name: String) -> Builder {
+    Builder::new().name(name).stack_size(STACK_BYTES)
+}
+
+/// Gives each guest of some pools a thread, until the node stops.
+fn admit_guests(pools: &[LogRecords]) {
+    step_back();
+    std::thread::scope(|scope| {
+        while pools.iter().all(|pool| !pool.stopping.load(Ordering::Relaxed)) {
+            for pool in
+                pools.iter().filter(|pool| lock(&pool.queue.lanes).has_guest(Instant::now()))
+            {
+                let records = pool.clone();
+                let serve = move || {
+                    let next = || lock(&records.queue.lanes).guest(Instant::now());
+                    std::iter::from_fn(next).for_each(|task| records.run(task));
+                };
+                // Without a thread, the task waits for the next look.
+                let _ = thread("guest".to_owned()).spawn_scoped(scope, serve);
+            }
+            std::thread::park_timeout(LOOK_EVERY);
+        }
+    });
 }

@@ -33,29 +33,25 @@ pub(super) async fn token(
     cluster: &Cluster,
     (name, role): (&str, Role),
     streams: &[String],
+    lasts_ms: Option<u64>,
     output: Output,
 ) -> Result<(), Error> {
-    let made = match role {
-        Role::Publisher => access::make_publisher_token(cluster, name, streams).await?,
-        _ if streams.is_empty() => access::make_token(cluster, name, role).await?,
-        _ => {
-            let message = format!("--stream does not limit the role {role}: use --role publisher");
-            return Err(Error::BadInput(message));
-        }
-    };
+    let expires_ms = lasts_ms.map(|lasts_ms| now_ms().saturating_add(lasts_ms));
+    let made = access::add_token(cluster, (name, role), streams, expires_ms).await?;
     let id = format!("{:016x}", made.id);
     if !output.json {
+        let until =
+            expires_ms.map(|unix_ms| format!(" until {}", time(unix_ms))).unwrap_or_default();
         output::note(&format!(
-            "{name} may use HTTP as {role}; it is not shown again. To take it back: cortado revoke {id}"
+            "{name} may use HTTP as {role}{until}; it is not shown again. To take it back: cortado revoke {id}"
         ));
     }
-    let value =
-        json!({ "id": id, "name": name, "role": role, "streams": streams, "token": made.text });
+    let value = json!({ "id": id, "name": name, "role": role, "streams": streams, "expires_ms": expires_ms, "token": made.text });
     output.show(&value, |_| made.text.clone())
 }
 
 pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (tokens, scopes) = access::tokens_with_streams(cluster).await?;
+    let (tokens, (scopes, expiries)) = access::tokens_with_expiries(cluster).await?;
     let streams = |id: u64| scopes.get(&id).map_or(&[][..], Vec::as_slice);
     let listed: Vec<_> = tokens
         .iter()
@@ -66,6 +62,7 @@ pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Erro
                 "role": token.role,
                 "streams": streams(token.id),
                 "made_ms": token.made_ms,
+                "expires_ms": expiries.get(&token.id),
             })
         })
         .collect();
@@ -77,11 +74,32 @@ pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Erro
             .iter()
             .map(|token| {
                 let (id, role) = (format!("{:016x}", token.id), token.role.to_string());
-                vec![id, token.name.clone(), role, streams(token.id).join(", ")]
+                let expires = match expiries.get(&token.id) {
+                    Some(unix_ms) if *unix_ms <= now_ms() => "expired".to_owned(),
+                    Some(unix_ms) => time(*unix_ms),
+                    None => "never".to_owned(),
+                };
+                vec![
+                    id,
+                    token.name.clone(),
+                    role,
+                    time(token.made_ms),
+                    expires,
+                    streams(token.id).join(", "),
+                ]
             })
             .collect();
-        table(&["TOKEN", "NAME", "ROLE", "STREAMS"], &[], rows)
+        table(&["TOKEN", "NAME", "ROLE", "MADE", "EXPIRES", "STREAMS"], &[], rows)
     })
+}
+
+fn now_ms() -> u64 {
+    cortado_sdk::terms::now().as_millis() as u64
+}
+
+/// A time in UTC, in whole seconds.
+fn time(unix_ms: u64) -> String {
+    cortado_stream::time_text((unix_ms - unix_ms % 1_000).cast_signed())
 }
 
 pub(super) async fn revoke(cluster: &Cluster, what: &str, output: Output) -> Result<(), Error> {

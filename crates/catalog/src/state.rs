@@ -6,6 +6,7 @@
 mod encoding;
 mod loads;
 mod names;
+mod room;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -245,11 +246,11 @@ impl State {
             }
             Change::Collected(load) => _ = self.garbage.remove(load),
             Change::Transaction { commit, client } => {
-                self.decide(&(**commit).clone().into(), client.as_deref());
+                self.decide(&(**commit).clone().into(), client.as_deref(), None);
                 self.forget_oldest_verdict();
             }
             Change::Transact { transaction, client } => {
-                self.decide(transaction, client.as_deref());
+                self.decide(transaction, client.as_deref(), client.as_deref());
                 self.forget_unleased_verdicts();
             }
             Change::Fence(stream, fence) => self.raise(*stream, **fence),

@@ -2,7 +2,7 @@
 //! scratch files. What clients send waits while there is no room for it. The
 //! configuration holds the limits.
 //!
-//! Long tasks get half of the node's memory, shared by those that run at once. A quarter is for the
+//! The long tasks of jobs get three eighths of the node's memory, and those of streams one eighth, shared by those that run at once. A quarter is for the
 //! exchange between stages, and for what coordinators and the owners of slots know of streams.
 //! An eighth is for the plans
 //! and file lists of all jobs, a sixteenth for the index of the log. The rest is left to batches in
@@ -120,9 +120,9 @@ impl Budget {
     pub fn of(memory: usize, folds: usize) -> Self {
         let part = memory / 16;
         Self {
-            fold: memory / 2 / folds.max(1),
+            fold: memory / 8 / folds.max(1),
             ids: memory / 8,
-            operators: memory / 2 / folds.max(1),
+            operators: memory / 8 * 3 / folds.max(1),
             outputs: part,
             output_part: CHUNK_BYTES,
             task: TASK,

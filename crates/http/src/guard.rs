@@ -156,7 +156,7 @@ fn holder(site: &Site, headers: &HeaderMap) -> Result<(Caller, Shown), Refused> 
     holder.map(|(id, caller)| (caller, Shown(Some(id)))).ok_or_else(|| {
         Refused::new(
             StatusCode::UNAUTHORIZED,
-            "this is no token of this cluster, or it was revoked; `cortado init token` makes one",
+            "this is no token of this cluster, or it was revoked or has expired; `cortado init token` makes one",
         )
     })
 }

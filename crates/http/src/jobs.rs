@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cortado_engine::csv::FormulaGuard;
-use cortado_engine::{Budget, Plan};
+use cortado_engine::{Budget, Plan, RECEIPT_FILE};
 use cortado_protocol::JobId;
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -278,16 +278,31 @@ pub(crate) async fn result(
         return Err(Refused::not_found(format!("job {id} has no file '{name}'")));
     };
     let start = files[..at].iter().map(|file| file.bytes).sum();
-    let mut guard = None;
-    if spreadsheet == Some(true) {
-        let text = spec(&site, id).await?.0.plan_toml;
-        let parse = move || Plan::parse_within(&text, Budget::ACCEPTED).ok();
-        let plan = tokio::task::spawn_blocking(parse).await.ok().flatten().ok_or_else(|| {
-            Refused::new(StatusCode::CONFLICT, format!("the plan of job {id} can't be read"))
-        })?;
-        guard = FormulaGuard::of_output(&plan, &name);
+    let guard = match spreadsheet {
+        Some(true) => {
+            let plan = plan(&site, id).await?.ok_or_else(|| {
+                Refused::new(StatusCode::CONFLICT, format!("the plan of job {id} can't be read"))
+            })?;
+            FormulaGuard::of_output(&plan, &name)
+        }
+        _ => None,
+    };
+    let is_private = |plan: Plan| !plan.stored().is_empty() || !plan.streams().is_empty();
+    if caller.name.is_empty()
+        && name != RECEIPT_FILE
+        && plan(&site, id).await?.is_some_and(is_private)
+    {
+        let message = "this result has rows of tables or events, so it takes a token: send `Authorization: Bearer TOKEN`";
+        return Err(Refused::new(StatusCode::UNAUTHORIZED, message));
     }
     Ok(download(site, id, &files[at], start, guard))
+}
+
+/// The plan of a job; `None` if it is that of a stream.
+async fn plan(site: &Site, job: JobId) -> Result<Option<Plan>, Refused> {
+    let text = spec(site, job).await?.0.plan_toml;
+    let parse = move || Plan::parse_within(&text, Budget::ACCEPTED).ok();
+    Ok(tokio::task::spawn_blocking(parse).await.map_err(std::io::Error::other)?)
 }
 
 /// Sends a file, which begins at a place of the result, chunk by chunk.

@@ -105,7 +105,13 @@ impl Http {
             let why = format!("this node has {} connections", places.limit);
             let refusal = Failure::fatal(SqlState::TOO_BUSY, why).encoded();
             let serve = move |socket, _| postgres::serve(Arc::clone(&site), socket);
-            handle.spawn(serve::run(listener, places, serve, refusal, stop.clone()));
+            handle.spawn(serve::run(
+                listener,
+                (places, cortado_postgres::IDLE_TIME),
+                serve,
+                refusal,
+                stop.clone(),
+            ));
         }
         let router = routes::router(Arc::clone(&site));
         let certificate = site.config.certificate.clone();
@@ -114,7 +120,10 @@ impl Http {
         let (places, refusal) = (site.places.clone(), serve::refusal(site.places.limit));
         let served = async move {
             match http {
-                Some(listener) => serve::run(listener, places, serve, refusal, stop).await,
+                Some(listener) => {
+                    serve::run(listener, (places, serve::UNACKNOWLEDGED), serve, refusal, stop)
+                        .await
+                }
                 None => _ = stop.changed().await,
             }
         };

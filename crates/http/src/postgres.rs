@@ -1,19 +1,20 @@
 //! The PostgreSQL port. It shares the tokens, the certificate, the permits and the caches of SQL over HTTP.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
-use cortado_postgres::{Connection, Credential, Failure, Host, Login, Tokens, greet};
+use cortado_postgres::{Connection, Credential, Failure, Held, Host, Login, Tokens, greet};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_sdk::Error;
-use cortado_session::{Options, Reply, Script, Session, lock};
+use cortado_session::{Options, Reply, Script, Session};
+use futures_util::FutureExt;
 use tokio::net::TcpStream;
 
 use crate::answer::Refused;
 use crate::body::BODY_BYTES;
-use crate::site::{Shown, Site};
-use crate::sql::permits::{Permit, RequestPermit};
+use crate::site::{Shown, Site, valid_token};
+use crate::sql::permits::RequestPermit;
 use crate::sql::port::{session_of, too_busy};
 use crate::sql::request::{BRIEF_BYTES, SQL_BYTES};
 use crate::sql::running::log_if_slow;
@@ -25,7 +26,6 @@ struct Client {
     caller: Caller,
     token: Shown,
     permit: Arc<RequestPermit>,
-    upload: Mutex<Option<Permit>>,
 }
 
 /// Serves a connection to its end.
@@ -57,6 +57,10 @@ fn starting(refused: Refused) -> Failure {
     Failure::fatal(SqlState::STARTING, refused.into_message())
 }
 
+fn beyond_share(refused: Refused) -> Error {
+    Error::coded(SqlState::LIMIT, refused.into_message())
+}
+
 /// The tokens with which a user may log in.
 fn tokens_of(site: &Site, user: &str) -> Result<Tokens, Failure> {
     let access = site
@@ -70,7 +74,7 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
     let holder = match &login.credential {
         Credential::Password(token) => site.holder(token),
         Credential::Proved(id) => site.access().map(|access| {
-            access.token(*id).map(|token| (*id, Caller::new(&*token.name, token.role)))
+            valid_token(&access, *id).map(|token| (*id, Caller::new(&*token.name, token.role)))
         }),
     };
     let (id, caller) = holder
@@ -82,7 +86,7 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
     let session = session_of(site, &caller, None, &permit, Options::default())
         .map_err(|problem| starting(problem.into()))?;
     let (site, token) = (Arc::clone(site), Shown(Some(id)));
-    Ok((Arc::new(Client { site, caller, token, permit, upload: Mutex::default() }), session))
+    Ok((Arc::new(Client { site, caller, token, permit }), session))
 }
 
 impl Client {
@@ -93,7 +97,7 @@ impl Client {
         tokio::select! {
             biased;
             is_revoked = self.site.until_revoked(self.token) => {
-                let why = if is_revoked { "the token was revoked" } else { "the node stops" };
+                let why = if is_revoked { "the token was revoked, or has expired" } else { "the node stops" };
                 Err(Failure::fatal(SqlState::SHUTDOWN, why))
             }
             outcome = work => outcome,
@@ -103,7 +107,6 @@ impl Client {
     /// Works while it holds the permit. Returns the connection, unless it has ended.
     async fn work(&self, mut connection: Box<Connection>) -> Option<Box<Connection>> {
         let stays = self.unless_revoked(connection.work()).await;
-        lock(&self.upload).take();
         self.permit.end().await;
         if stays == Ok(true) {
             return Some(connection);
@@ -127,16 +130,24 @@ impl Host for Client {
 
     fn make_room(&self, bytes: usize) -> Reply<'_, ()> {
         Box::pin(async move {
-            if bytes > BODY_BYTES && lock(&self.upload).is_none() {
+            if bytes > BODY_BYTES {
                 self.caller.may(Right::Change)?;
-                let permit = self.permit.upload().await.map_err(too_busy)?;
-                *lock(&self.upload) = Some(permit);
+                self.permit.upload().await.map_err(too_busy)?;
             }
             if bytes > BRIEF_BYTES {
                 self.permit.enter_slow_queue().await.map_err(too_busy)?;
             }
             Ok(())
         })
+    }
+
+    fn hold(&self, bytes: usize) -> Result<Held, Error> {
+        Ok(Box::new(self.permit.hold(bytes).map_err(beyond_share)?))
+    }
+
+    fn pause(&self, bytes: usize) -> Result<Reply<'_, ()>, Error> {
+        let resumed = self.permit.pause(bytes).map_err(beyond_share)?;
+        Ok(Box::pin(resumed.map(Ok)))
     }
 
     fn ran(&self, script: &Script, at: usize, took: Duration, error: Option<&Error>) {

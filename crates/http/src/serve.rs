@@ -23,14 +23,16 @@ use crate::tls::Certificate;
 const CONNECTIONS: usize = 1_500;
 /// Open connections under any limit of files, so that probes of the node's health get answers.
 const FEWEST_CONNECTIONS: usize = 8;
-/// The socket of a connection, and the file that it uploads.
+/// The socket of a connection, and the file that it uploads or reads.
 const FILES_PER_CONNECTION: u64 = 2;
+/// The temporary files of statements under any limit of files. The node's reserve has room for them.
+const FEWEST_TEMPORARY_FILES: u64 = 160;
 /// How long a request's head may take, and how long a connection may be idle.
 const HEAD: Duration = Duration::from_secs(10);
 /// Buffer for a head, and for the part of an answer that was not written yet.
 const BUFFER: usize = 16 << 10;
-/// A connection is closed if sent bytes are not acknowledged for this time.
-const UNACKNOWLEDGED: Duration = Duration::from_secs(30);
+/// A connection of HTTP is closed if sent bytes are not acknowledged for this time.
+pub(crate) const UNACKNOWLEDGED: Duration = Duration::from_secs(30);
 /// Pause after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -63,16 +65,22 @@ impl Places {
         Self::within(spare_files.saturating_sub(self.limit as u64 * FILES_PER_CONNECTION))
     }
 
+    /// The temporary files that statements may have: also the second file of each connection [beside](Self::beside) these.
+    pub(crate) fn temporary_files(&self, spare_files: u64) -> u64 {
+        let beside = (spare_files / FILES_PER_CONNECTION).saturating_sub(self.limit as u64);
+        FEWEST_TEMPORARY_FILES + beside.min(CONNECTIONS as u64)
+    }
+
     /// How many connections are open.
     pub(crate) fn taken(&self) -> usize {
         self.limit - self.free.available_permits()
     }
 }
 
-/// Serves connections until it is asked to stop.
+/// Serves connections until it is asked to stop. A connection ends if its client reads nothing for as long as the `patience`.
 pub(crate) async fn run<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
-    places: Places,
+    (places, patience): (Places, Duration),
     serve: impl Fn(TcpStream, SocketAddr) -> F,
     refusal: Vec<u8>,
     mut stop: watch::Receiver<bool>,
@@ -83,7 +91,7 @@ pub(crate) async fn run<F: Future<Output = ()> + Send + 'static>(
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => match Arc::clone(&places.free).try_acquire_owned() {
                     Ok(place) => {
-                        prepare(&stream);
+                        prepare(&stream, patience);
                         let served = serve(stream, from);
                         connections.spawn(async move {
                             served.await;
@@ -135,10 +143,10 @@ pub(crate) fn refusal(limit: usize) -> Vec<u8> {
     answer.into_bytes()
 }
 
-fn prepare(stream: &TcpStream) {
+fn prepare(stream: &TcpStream, patience: Duration) {
     let _ = stream.set_nodelay(true);
     let socket = socket2::SockRef::from(stream);
-    let _ = socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED));
+    let _ = socket.set_tcp_user_timeout(Some(patience));
     let _ = socket.set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(4 * UNACKNOWLEDGED));
 }
 

@@ -10,14 +10,16 @@ use axum::response::Response;
 use bytes::Bytes;
 use cortado_membership::View;
 use cortado_postgres::Cancellers;
-use cortado_protocol::access::Access;
+use cortado_protocol::access::{Access, Token};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::terms;
 use cortado_session::Shared;
 use cortado_session::inside::Inside;
+use futures_util::future::OptionFuture;
 use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::answer::{Answer, Refused};
 use crate::cache::{Cache, SHORT};
@@ -28,11 +30,14 @@ use crate::node::{Config, Monitor, Started};
 use crate::publishers::Publishers;
 use crate::rollups::Rollups;
 use crate::serve::Places;
+use crate::sql::files::TemporaryFiles;
 use crate::sql::permits::Permits;
 
 /// How long a node that has just started waits for its peers before it refuses a page as that of a
 /// stranger.
 const GREETING: Duration = Duration::from_secs(2);
+/// How often a connection whose token expires looks at the clock.
+const CLOCK_CHECK: Duration = Duration::from_secs(10);
 
 /// The id of the token that a request shows, if it shows one.
 #[derive(Clone, Copy)]
@@ -56,6 +61,7 @@ pub(crate) struct Site {
     pub(crate) rollups: Rollups,
     pub(crate) publishers: Publishers,
     pub(crate) permits: Arc<Permits>,
+    pub(crate) files: Arc<TemporaryFiles>,
     pub(crate) cancellers: Cancellers,
     pub(crate) shared: Arc<Shared>,
     pub(crate) places: Places,
@@ -64,6 +70,7 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn new(config: Config, monitor: Arc<dyn Monitor>) -> Self {
+        let places = Places::within(config.spare_files);
         Self {
             monitor,
             meters: Meters::default(),
@@ -72,9 +79,10 @@ impl Site {
             rollups: Rollups::default(),
             publishers: Publishers::default(),
             permits: Arc::default(),
+            files: Arc::new(TemporaryFiles::new(places.temporary_files(config.spare_files))),
             cancellers: Cancellers::default(),
             shared: Arc::new(Shared::within(config.cache_bytes)),
-            places: Places::within(config.spare_files),
+            places,
             started: SetOnce::new(),
             config,
         }
@@ -163,7 +171,7 @@ impl Site {
         let access = self.access_with(|access| parts.is_none_or(|(id, _)| access.knows(id)))?;
         let holder = || {
             let (id, secret) = parts?;
-            let known = access.token(id)?;
+            let known = valid_token(&access, id)?;
             let shown = digest(&SHA256, secret.as_bytes());
             // Compares the hash of a random secret, so the time of the comparison reveals nothing
             // useful.
@@ -180,14 +188,24 @@ impl Site {
         access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
     }
 
-    /// Ends when a token is revoked; never without one. Returns false if the node stops first.
+    /// Ends when a token is revoked or expires; never without one. Returns false if the node stops first.
     pub(crate) async fn until_revoked(&self, Shown(token): Shown) -> bool {
         let (Some(id), Some(started)) = (token, self.parts()) else {
             return std::future::pending().await;
         };
         let mut access = started.access.clone();
-        // The sender lives as long as the node.
-        access.wait_for(|access| access.token(id).is_none()).await.is_ok()
+        let expiry = access.borrow().expiries().get(&id).copied();
+        let expired = async |unix_ms| {
+            // The clock may be set meanwhile.
+            while let Some(left) = time_until(unix_ms) {
+                sleep(left.min(CLOCK_CHECK)).await;
+            }
+        };
+        tokio::select! {
+            // The sender lives as long as the node.
+            revoked = access.wait_for(|access| access.token(id).is_none()) => revoked.is_ok(),
+            Some(()) = OptionFuture::from(expiry.map(expired)) => true,
+        }
     }
 
     /// The answer to a question. Requests soon after each other share it.
@@ -216,6 +234,17 @@ impl Site {
         };
         timeout(2 * GREETING, heard).await.unwrap_or(false)
     }
+}
+
+/// The token with an id, unless it is revoked or has expired by this node's clock.
+pub(crate) fn valid_token(access: &Access, id: u64) -> Option<&Token> {
+    let is_valid = access.expiries().get(&id).is_none_or(|unix_ms| time_until(*unix_ms).is_some());
+    access.token(id).filter(|_| is_valid)
+}
+
+/// `None` once a time has come.
+fn time_until(unix_ms: u64) -> Option<Duration> {
+    Duration::from_millis(unix_ms).checked_sub(terms::now()).filter(|left| !left.is_zero())
 }
 
 fn addresses(view: &View) -> Vec<String> {

@@ -7,6 +7,7 @@
 
 pub(crate) mod abandoned;
 pub(crate) mod failure;
+pub(crate) mod files;
 mod format;
 mod loads;
 mod notes;
@@ -17,6 +18,7 @@ pub(crate) mod port;
 pub(crate) mod request;
 pub(crate) mod running;
 mod scheduler;
+pub(crate) mod shares;
 pub(crate) mod statements;
 pub(crate) mod threads;
 

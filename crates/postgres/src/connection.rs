@@ -13,14 +13,14 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{Parameter, SqlState, Variables};
-use cortado_sdk::Error;
-use cortado_session::{Reply, RowsReader, Script, Session};
+use cortado_session::{RowsReader, Script, Session};
 use pgwire::messages::PgWireFrontendMessage as Frontend;
 use pgwire::messages::response::{ReadyForQuery, TransactionStatus};
 use pgwire::messages::startup::{Authentication, BackendKeyData, ParameterStatus, SecretKey};
 
 use crate::cancel::{Cancellation, Cancellers};
 use crate::failure::{Failure, terminable};
+use crate::host::{Held, Host};
 use crate::login::Login;
 use crate::values::Codec;
 use crate::wire::{IDLE_TIME, MESSAGE_TIME, Wire};
@@ -41,21 +41,6 @@ const REPORTED: [&str; 11] = [
     "standard_conforming_strings",
     "TimeZone",
 ];
-
-/// What a connection needs of its node.
-pub trait Host: Send + Sync {
-    /// Parses statements, and checks that the caller may run them.
-    ///
-    /// # Errors
-    /// If the text has a mistake or is too long, or the caller lacks a right.
-    fn script(&self, text: &str) -> Result<Script, Error>;
-
-    /// Waits until the connection may send or receive so many bytes at once.
-    fn make_room(&self, bytes: usize) -> Reply<'_, ()>;
-
-    /// A statement has ended, perhaps with an error.
-    fn ran(&self, script: &Script, at: usize, took: Duration, error: Option<&Error>);
-}
 
 /// The session of one client.
 pub struct Connection {
@@ -81,13 +66,19 @@ struct Prepared {
     parameters: Vec<(Type, u32)>,
     /// A statement may need its values for that, as `ntile($1)` does.
     columns: Result<Columns, Failure>,
+    room: Room,
+}
+
+/// The memory of a prepared statement or a portal.
+struct Room {
+    bytes: usize,
+    _held: Option<Held>,
 }
 
 struct Portal {
     script: Script,
     parameters: Vec<Parameter>,
-    /// The size of its text and its values.
-    bytes: usize,
+    room: Room,
     columns: Columns,
     codecs: Vec<Codec>,
     /// The rows that are left, once it has run.
@@ -103,6 +94,7 @@ impl Connection {
         cancellers: &Cancellers,
     ) -> Option<Box<Self>> {
         let Login { mut wire, variables, .. } = login;
+        wire.set_host(Arc::clone(&host));
         let ((id, secret), cancellation) = cancellers.add();
         wire.send(&Authentication::Ok).ok()?;
         wire.send(&BackendKeyData::new(id, SecretKey::I32(secret))).ok()?;
@@ -184,7 +176,9 @@ impl Connection {
         if let Err(refused) = self.host.make_room(bytes).await {
             return self.wire.skip(bytes).await.and(Err(refused.into()));
         }
-        match self.wire.next(MESSAGE_BYTES).await? {
+        let message = self.wire.next(MESSAGE_BYTES).await?;
+        self.wire.hold_beside(2 * bytes);
+        match message {
             Frontend::Query(query) => self.query(&query.query).await,
             Frontend::Parse(parse) => self.parse(parse).await,
             Frontend::Bind(bind) => self.bind(bind).await,
@@ -230,6 +224,7 @@ impl Connection {
         self.is_skipping = false;
         self.cancellation.clear();
         self.session.bind(Vec::new());
+        self.wire.hold_nothing_beside();
         self.wire.send(&ReadyForQuery::new(status))?;
         self.wire.flush().await
     }

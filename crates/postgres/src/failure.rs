@@ -31,7 +31,7 @@ impl Failure {
     pub fn wrong_password() -> Self {
         Self::fatal(
             SqlState::PASSWORD,
-            "the password is no token with the user's name, or it is revoked, a publisher's, or too old for a login \
+            "the password is no token with the user's name, or it is revoked, expired, a publisher's, or too old for a login \
              without TLS; `cortado init token NAME --role ROLE` makes one",
         )
     }

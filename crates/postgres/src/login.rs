@@ -21,6 +21,20 @@ use crate::wire::{LOGIN_BYTES, Socket, Wire};
 /// The limit for all of it.
 const TIME: Duration = Duration::from_secs(10);
 const DATABASE: &str = "cortado";
+/// The settings that only tune PostgreSQL, by their beginnings. At the login they may have any value, and have no effect.
+const TUNING: [&str; 11] = [
+    "cpu_",
+    "effective_cache_size",
+    "enable_",
+    "geqo",
+    "jit",
+    "maintenance_work_mem",
+    "max_parallel_workers",
+    "plan_cache_mode",
+    "random_page_cost",
+    "temp_buffers",
+    "work_mem",
+];
 
 /// What a client claims.
 pub struct Login {
@@ -132,19 +146,40 @@ fn read_startup(startup: Startup, wire: &mut Wire) -> Result<(String, Vec<Assign
         let message = format!("the only database is '{DATABASE}'");
         return Err(Failure::new(SqlState::NO_SUCH_DATABASE, message));
     }
-    let options = parameters.remove("options").unwrap_or_default();
-    let options = options
-        .split_whitespace()
-        .map(|word| word.strip_prefix("--").or(word.strip_prefix("-c")).unwrap_or(word))
-        .filter(|word| !word.is_empty());
-    let given = options
-        .map(|word| word.split_once('=').unwrap_or((word, "")))
-        .chain(parameters.iter().map(|(name, value)| (&**name, &**value)));
+    let options = settings_in(&parameters.remove("options").unwrap_or_default())?;
+    let given = options.iter().map(|(name, value)| (name, value)).chain(&parameters);
+    let is_tuning =
+        |name: &str| TUNING.iter().any(|start| name.to_ascii_lowercase().starts_with(start));
+    let given = given.map(|(name, value)| (&**name, &**value)).filter(|(name, _)| !is_tuning(name));
     let variables = [("dialect", "postgres")].into_iter().chain(given).map(|(name, value)| {
         Assigned::new(name, Some(value))
             .map_err(|why| Failure::new(SqlState::INVALID_ARGUMENT, why.message))
     });
     Ok((user, variables.collect::<Result<_, _>>()?))
+}
+
+/// The names and values in the startup parameter `options`: `-c name=value` or `--name=value`, with a backslash before each blank
+/// of a value.
+fn settings_in(options: &str) -> Result<Vec<(String, String)>, Failure> {
+    let (mut words, mut rest) = (vec![String::new()], options.chars());
+    while let Some((next, word)) = rest.next().zip(words.last_mut()) {
+        match next {
+            '\\' => word.extend(rest.next()),
+            _ if next.is_ascii_whitespace() => words.push(String::new()),
+            _ => word.push(next),
+        }
+    }
+    let settings = words
+        .iter()
+        .map(|word| word.strip_prefix("--").or(word.strip_prefix("-c")).unwrap_or(word));
+    let setting = |word: &str| {
+        let (name, value) = word.split_once('=').ok_or_else(|| {
+            let message = format!("the option '{word}' is not supported; write -c name=value, and a backslash before each blank of a value");
+            Failure::new(SqlState::INVALID_ARGUMENT, message)
+        })?;
+        Ok((name.replace('-', "_"), value.to_owned()))
+    };
+    settings.filter(|word| !word.is_empty()).map(setting).collect()
 }
 
 #[cfg(test)]
@@ -167,6 +202,21 @@ mod tests {
         client.read_to_end(&mut answer).await.unwrap();
         assert_eq!(answer[0], b'R');
         answer[8]
+    }
+
+    #[test]
+    fn options_are_read_as_postgres_reads_them() {
+        let found = settings_in(
+            r" -c DateStyle=ISO,\ MDY  --statement-timeout=5s -capplication_name=a\\b=c",
+        )
+        .unwrap();
+        let expected = [
+            ("DateStyle", "ISO, MDY"),
+            ("statement_timeout", "5s"),
+            ("application_name", r"a\b=c"),
+        ];
+        assert_eq!(found, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        assert!(settings_in("-c DateStyle=ISO, MDY").unwrap_err().message.contains("backslash"));
     }
 
     #[tokio::test]

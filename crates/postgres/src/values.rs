@@ -98,6 +98,20 @@ impl Codec {
         Ok(())
     }
 
+    /// Replaces the zero bytes of the last field, which begins at `start`, by their symbol. Returns whether it had any. A value in
+    /// binary keeps them.
+    #[inline]
+    pub(crate) fn shows_zeros(self, start: usize, out: &mut Vec<u8>) -> bool {
+        let has_zeros = !self.is_binary && !self.is_bare() && out[start + 4..].contains(&0);
+        if has_zeros {
+            let text = String::from_utf8_lossy(&out[start + 4..]).replace('\0', "\u{2400}");
+            out.truncate(start);
+            out.extend((text.len() as u32).to_be_bytes());
+            out.extend_from_slice(text.as_bytes());
+        }
+        has_zeros
+    }
+
     /// The text that the engine reads as this value.
     pub(crate) fn read(self, bytes: &[u8]) -> Result<Cow<'_, str>, Failure> {
         let ty = self.ty;

@@ -1,6 +1,10 @@
 //! The bytes of a connection. A message's length is checked before its body is read.
 
+use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
@@ -10,11 +14,12 @@ use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVe
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::failure::Failure;
+use crate::host::Host;
 
 /// How long a client may take for the rest of a message.
 pub(crate) const MESSAGE_TIME: Duration = Duration::from_secs(60);
 /// How long a transaction, a `COPY` or unread rows wait for the client.
-pub(crate) const IDLE_TIME: Duration = Duration::from_secs(600);
+pub const IDLE_TIME: Duration = Duration::from_secs(600);
 /// Output is sent when it has so many bytes.
 pub(crate) const PIECE_BYTES: usize = 64 << 10;
 /// The buffers of an idle connection.
@@ -32,22 +37,68 @@ pub(crate) struct Wire {
     socket: Box<dyn Socket>,
     input: BytesMut,
     output: BytesMut,
+    /// It has the turns, from the login on.
+    host: Option<Arc<dyn Host>>,
+    /// Bytes that the present query holds beside the buffers.
+    beside: usize,
 }
 
-async fn within(
-    limit: Duration,
-    work: impl Future<Output = io::Result<()>>,
+/// Waits for the client, with so many bytes and without a turn. If the host can't hold these, the limit is short.
+async fn wait_for_client(
+    host: Option<&dyn Host>,
+    (bytes, limit): (usize, Duration),
+    client: impl Future<Output = io::Result<()>>,
 ) -> Result<(), Failure> {
-    let late = |_| {
-        let message = format!("the node has waited {} s for the client", limit.as_secs());
-        Failure::fatal(SqlState::IDLE, message)
+    let mut client = pin!(client);
+    if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(client.as_mut().poll(cx))).await {
+        return outcome.map_err(Failure::violation);
+    }
+    let paused = host.map(|host| host.pause(bytes)).transpose();
+    let limit = if paused.is_ok() { limit } else { limit.min(MESSAGE_TIME) };
+    let Ok(outcome) = tokio::time::timeout(limit, client).await else {
+        let why = paused.err().map(|refusal| format!(", and {refusal}")).unwrap_or_default();
+        let message = format!("the node has waited {} s for the client{why}", limit.as_secs());
+        return Err(Failure::fatal(SqlState::IDLE, message));
     };
-    tokio::time::timeout(limit, work).await.map_err(late)?.map_err(Failure::violation)
+    outcome.map_err(Failure::violation)?;
+    match paused {
+        Ok(Some(resumed)) => Ok(resumed.await?),
+        _ => Ok(()),
+    }
+}
+
+/// Reads until the input has so many bytes.
+async fn read(socket: &mut Box<dyn Socket>, input: &mut BytesMut, bytes: usize) -> io::Result<()> {
+    while input.len() < bytes {
+        input.reserve((bytes - input.len()).clamp(IDLE_BYTES / 2, PIECE_BYTES));
+        if socket.read_buf(input).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    Ok(())
 }
 
 impl Wire {
     pub(crate) fn new(socket: Box<dyn Socket>) -> Self {
-        Self { socket, input: BytesMut::new(), output: BytesMut::new() }
+        Self { socket, input: BytesMut::new(), output: BytesMut::new(), host: None, beside: 0 }
+    }
+
+    pub(crate) fn set_host(&mut self, host: Arc<dyn Host>) {
+        self.host = Some(host);
+    }
+
+    /// The present query holds at least so many bytes beside the buffers.
+    pub(crate) fn hold_beside(&mut self, bytes: usize) {
+        self.beside = self.beside.max(bytes);
+    }
+
+    pub(crate) const fn hold_nothing_beside(&mut self) {
+        self.beside = 0;
+    }
+
+    /// About the bytes of the present query. A row is in the output, in its reader, and on its way between them.
+    fn held(&self) -> usize {
+        self.beside + self.input.len() + 3 * self.output.len()
     }
 
     /// Waits until the input has so many bytes.
@@ -56,26 +107,20 @@ impl Wire {
         if self.input.len() >= bytes {
             return Ok(());
         }
-        within(limit, async {
-            while self.input.len() < bytes {
-                self.input.reserve((bytes - self.input.len()).clamp(IDLE_BYTES / 2, PIECE_BYTES));
-                if self.socket.read_buf(&mut self.input).await? == 0 {
-                    return Err(io::ErrorKind::UnexpectedEof.into());
-                }
-            }
-            Ok(())
-        })
+        let held = self.held() + bytes;
+        wait_for_client(
+            self.host.as_deref(),
+            (held, limit),
+            read(&mut self.socket, &mut self.input, bytes),
+        )
         .await
     }
 
     /// Ends if the client goes away.
     pub(crate) async fn closed(&mut self) {
-        while self.input.len() < PIECE_BYTES {
-            if self.fill(self.input.len() + 1, Duration::MAX).await.is_err() {
-                return;
-            }
+        if read(&mut self.socket, &mut self.input, PIECE_BYTES).await.is_ok() {
+            std::future::pending().await
         }
-        std::future::pending().await
     }
 
     pub(crate) fn has_input(&self) -> bool {
@@ -139,7 +184,7 @@ impl Wire {
     }
 
     pub(crate) async fn flush(&mut self) -> Result<(), Failure> {
-        within(IDLE_TIME, async {
+        wait_for_client(self.host.as_deref(), (self.held(), IDLE_TIME), async {
             self.socket.write_all_buf(&mut self.output).await?;
             self.socket.flush().await
         })
@@ -157,6 +202,7 @@ impl Wire {
 
     /// Says why the connection ends, if the client still listens.
     pub(crate) async fn end(mut self, why: Option<Failure>) {
+        self.host = None;
         let _ = why.map(|why| self.fail(&Failure::fatal(why.code, why.message)));
         let _ = tokio::time::timeout(Duration::from_secs(1), async {
             (self.flush().await, self.socket.shutdown().await)

@@ -74,7 +74,18 @@ pub enum AccessRequest {
     AddPublisher(Token, Vec<String>),
     /// Like [`AccessRequest::Add`], for a token that can also log in by SCRAM.
     AddWithScram(Token, ScramKeys),
+    /// Like [`AccessRequest::Add`], for a token that expires at a time, in milliseconds since the Unix epoch. A publisher has
+    /// streams, and any other role has keys.
+    #[doc(hidden)]
+    AddExpiring(Token, Vec<String>, Option<ScramKeys>, u64),
+    /// Like [`AccessRequest::List`], but the tail has [`Scopes`] and [`Expiries`].
+    #[doc(hidden)]
+    ListExpiring,
 }
+
+/// When tokens expire, in milliseconds since the Unix epoch, by their ids.
+#[doc(hidden)]
+pub type Expiries = BTreeMap<u64, u64>;
 
 /// The names of the streams to which publishers may post, by the ids of their tokens.
 pub type Scopes = BTreeMap<u64, Vec<String>>;
@@ -86,6 +97,7 @@ pub struct Access {
     tokens: BTreeMap<u64, Token>,
     scopes: Scopes,
     scram: BTreeMap<u64, ScramKeys>,
+    expiries: Expiries,
     revoked: BTreeSet<u64>,
 }
 
@@ -116,6 +128,7 @@ impl Access {
     #[must_use]
     pub fn since(&self) -> u32 {
         match (self.scram.is_empty(), self.scopes.is_empty()) {
+            _ if !self.expiries.is_empty() => 25,
             (false, _) => 24,
             (true, false) => 23,
             (true, true) => 22,
@@ -152,6 +165,19 @@ impl Access {
             self.scram.insert(id, keys);
         }
         Ok(is_new)
+    }
+
+    /// Lets a new token expire.
+    #[doc(hidden)]
+    pub fn expire_at(&mut self, id: u64, unix_ms: u64) {
+        self.expiries.extend(self.tokens.contains_key(&id).then_some((id, unix_ms)));
+    }
+
+    /// The tokens that expire. They stay in the list afterwards, since a clock may be wrong.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expiries(&self) -> &Expiries {
+        &self.expiries
     }
 
     /// The keys of the valid token with this id, if it has some.
@@ -217,6 +243,7 @@ impl Access {
         self.tokens.remove(&id);
         self.scopes.remove(&id);
         self.scram.remove(&id);
+        self.expiries.remove(&id);
         self.revoked.insert(id);
         Ok(true)
     }
@@ -232,6 +259,7 @@ impl Access {
         self.revoked.extend(gone.map(|(id, _)| id));
         self.scopes.retain(|id, _| self.tokens.contains_key(id));
         self.scram.retain(|id, _| self.tokens.contains_key(id));
+        self.expiries.retain(|id, _| self.tokens.contains_key(id));
 
         let mut room =
             LIST_BYTES.saturating_sub(self.tokens.values().map(|token| self.bytes_of(token)).sum());
@@ -250,6 +278,7 @@ impl Access {
                 self.tokens.insert(*id, token.clone());
                 self.scopes.extend(other.scopes.get(id).map(|streams| (*id, streams.clone())));
                 self.scram.extend(other.scram_keys(*id).map(|keys| (*id, keys)));
+                self.expiries.extend(other.expiries.get_key_value(id));
             }
         }
         before != (self.tokens.len(), self.revoked.len())
@@ -263,8 +292,8 @@ impl Access {
 
     /// At least the bytes that one of its tokens takes in a message.
     fn bytes_of(&self, token: &Token) -> usize {
-        ID_BYTES
-            + to_postcard(&(token, self.scopes.get(&token.id), self.scram_keys(token.id))).len()
+        let (id, expiry) = (token.id, self.expiries.get(&token.id));
+        ID_BYTES + to_postcard(&(token, self.scopes.get(&id), self.scram_keys(id), expiry)).len()
     }
 }
 
@@ -302,6 +331,19 @@ mod tests {
         b.revoke(1).unwrap();
         assert!(a.join(&b));
         assert_eq!((a.scram_keys(1), a.since(), &a), (None, 22, &b));
+    }
+
+    #[test]
+    fn an_expiry_comes_and_goes_with_its_token() {
+        let (mut a, mut b) = (Access::default(), Access::default());
+        a.add_with_scram(token(1), ScramKeys { stored: [1; 32], server: [2; 32] }).unwrap();
+        a.add_publisher(token(2), vec!["usage".to_owned()]).unwrap();
+        (1..4).for_each(|id| a.expire_at(id, 10 * id));
+        assert!(b.join(&crate::frame::from_postcard(&to_postcard(&a)).unwrap()));
+        assert_eq!((&b, b.expiries(), b.since()), (&a, &[(1, 10), (2, 20)].into(), 25));
+        b.revoke(1).unwrap();
+        assert!(a.join(&b));
+        assert_eq!((&a, a.expiries()), (&b, &[(2, 20)].into()));
     }
 
     /// A list with so many tokens and revocations, whose ids no other side has.

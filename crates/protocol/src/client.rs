@@ -187,6 +187,7 @@ impl ClientRequest {
                 ),
             )
             | Self::Stream(_, StreamRequest::Outbox(_) | StreamRequest::OpenBulk(_))
+            | Self::Access(AccessRequest::AddExpiring(..) | AccessRequest::ListExpiring)
             | Self::Catalog(CatalogRequest::Read { .. } | CatalogRequest::Transact(_)) => 25,
             Self::Catalog(_)
             | Self::Blocks(_)

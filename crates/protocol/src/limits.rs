@@ -57,3 +57,11 @@ pub const EVENTS_PER_BATCH: usize = 4_096;
 pub const NAME_BYTES: usize = 100;
 /// Most rejected rows kept per table for `cortado rejects`.
 pub const REJECTS_KEPT: usize = 1_000;
+
+/// Whether a client has more than its share of something that all clients use: more than four times what is still free. So each
+/// client leaves a fifth of what it has found.
+#[doc(hidden)]
+#[must_use]
+pub const fn exceeds_share(own: u64, free: u64) -> bool {
+    own > free.saturating_mul(4)
+}

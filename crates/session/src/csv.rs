@@ -1,6 +1,6 @@
 //! The bytes of a result: in memory while they are few, and otherwise in a temporary file.
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -9,12 +9,13 @@ use tempfile::NamedTempFile;
 
 use cortado_sdk::Error;
 
-use crate::temporary;
+use crate::port::Port;
+use crate::temporary::{self, Charge};
 
 #[derive(Debug)]
 pub(crate) enum Csv {
     Memory(Bytes),
-    File(NamedTempFile),
+    File(NamedTempFile, Charge),
 }
 
 impl Csv {
@@ -27,21 +28,21 @@ impl Csv {
     pub(crate) fn path(&self) -> &Path {
         match self {
             Self::Memory(_) => Path::new(Self::NO_PATH),
-            Self::File(file) => file.path(),
+            Self::File(file, _) => file.path(),
         }
     }
 
     pub(crate) fn in_memory(&self) -> Option<&[u8]> {
         match self {
             Self::Memory(bytes) => Some(bytes),
-            Self::File(_) => None,
+            Self::File(..) => None,
         }
     }
 
     pub(crate) fn read(&self) -> Result<Bytes, Error> {
         match self {
             Self::Memory(bytes) => Ok(bytes.clone()),
-            Self::File(file) => std::fs::read(file)
+            Self::File(file, _) => std::fs::read(file)
                 .map(Bytes::from)
                 .map_err(|source| Error::io("read", file.path(), source)),
         }
@@ -51,31 +52,37 @@ impl Csv {
 pub(crate) struct CsvWriter<'p> {
     folder: &'p Path,
     bytes: Vec<u8>,
-    file: Option<NamedTempFile>,
+    file: Option<(NamedTempFile, Charge)>,
 }
 
 impl<'p> CsvWriter<'p> {
-    /// A writer of so many bytes, whose file would be in `folder`.
-    pub(crate) fn new(folder: &'p Path, bytes: u64) -> Result<Self, Error> {
-        let file = (bytes > Csv::MEMORY_BYTES).then(|| temporary::file(folder)).transpose()?;
+    /// A writer of so many bytes, whose file would be in `folder`, and count against the share of a port.
+    pub(crate) fn new(
+        folder: &'p Path,
+        bytes: u64,
+        port: Option<&dyn Port>,
+    ) -> Result<Self, Error> {
+        let file = || Charge::of(port).and_then(|charge| Ok((temporary::file(folder)?, charge)));
+        let file = (bytes > Csv::MEMORY_BYTES).then(file).transpose()?;
         Ok(Self { folder, bytes: Vec::new(), file })
     }
 
-    /// A file takes the bytes only if its disk has room.
-    pub(crate) fn write(
-        &mut self,
-        bytes: &[u8],
-        check_room: impl FnOnce() -> io::Result<()>,
-    ) -> Result<(), Error> {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         match &mut self.file {
-            Some(file) => check_room().and_then(|()| file.write_all(bytes)),
+            Some((file, charge)) => {
+                charge.grow(bytes.len() as u64)?;
+                file.write_all(bytes)
+            }
             None => self.bytes.write_all(bytes),
         }
         .map_err(temporary::failed(self.folder))
     }
 
     pub(crate) fn finish(self) -> Csv {
-        self.file.map_or_else(|| Csv::Memory(self.bytes.into()), Csv::File)
+        self.file.map_or_else(
+            || Csv::Memory(self.bytes.into()),
+            |(file, charge)| Csv::File(file, charge),
+        )
     }
 }
 

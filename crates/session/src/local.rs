@@ -29,7 +29,7 @@ use crate::terms;
 /// The owner of all tables.
 pub(crate) const OWNER: &str = "local";
 
-/// Computes a job over its files and these blocks. Dropping the future ends the work at its next chunk.
+/// Computes a job over its files and these blocks. Dropping the future soon ends the work.
 pub(crate) async fn run(
     job: Job,
     blocks: Blocks,
@@ -47,11 +47,11 @@ pub(crate) async fn run(
         let plan = &job.prepared.plan;
         let computed = Recompute::new(plan, &spec).map_err(failed)?;
         let mut computed = computed.within(memory, Arc::new(scratch.clone())).reading(blocks);
-        compute::add_files(&mut computed, &job.root, &spec, plan, |bytes| {
+        compute::add_files(&mut computed, (&job.root, &spec, plan), &scratch, |bytes| {
             read.send_modify(|all| *all += bytes);
             scratch.check_wanted()
         })?;
-        done(computed.run(DURABILITY).map_err(failed)?, &scratch)
+        done(scratch.watched(|| computed.run(DURABILITY))?.map_err(failed)?, &scratch)
     });
     let telling = async {
         while reads.changed().await.is_ok() {

@@ -1,6 +1,6 @@
 //! The way from a session to its cluster.
 
-use std::io;
+use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::publisher::Outcome;
-use cortado_sdk::{Reply, Requests};
+use cortado_sdk::{Error, Reply, Requests};
 
 use crate::Observer;
 
@@ -35,7 +35,7 @@ pub trait Port: Requests {
     ) -> Reply<'a, ()>;
 
     /// Waits until a job is done, and sends the batches again that its coordinator asks for. Any other end is
-    /// [`Error::Ended`](cortado_sdk::Error::Ended).
+    /// [`Error::Ended`].
     fn wait<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,
@@ -50,7 +50,7 @@ pub trait Port: Requests {
         _header: BatchHeader,
         _payload: Bytes,
     ) -> Reply<'_, Outcome> {
-        Box::pin(async { Err(cortado_sdk::Error::bad_input("this session can't change streams")) })
+        Box::pin(async { Err(Error::bad_input("this session can't change streams")) })
     }
 
     /// Whether a user can continue the jobs that the session leaves.
@@ -78,11 +78,20 @@ pub trait Port: Requests {
         Box::pin(async { Ok(None) })
     }
 
-    /// Checks that the temporary folder may take so many more bytes.
+    /// Counts a new temporary file against the caller's share. `None` if the session has the process to itself.
     ///
     /// # Errors
-    /// If its disk has to keep them free.
-    fn check_room(&self, _bytes: u64) -> io::Result<()> {
-        Ok(())
+    /// If the caller has too many files.
+    fn charge_file(&self) -> Result<Option<Box<dyn FileCharge>>, Error> {
+        Ok(None)
     }
+}
+
+/// What a temporary file takes of a process that others share, until this is dropped.
+pub trait FileCharge: Debug + Send + Sync {
+    /// Counts bytes that are about to be written.
+    ///
+    /// # Errors
+    /// If the disk has to keep them free, or the caller has its share.
+    fn grow(&self, bytes: u64) -> Result<(), Error>;
 }

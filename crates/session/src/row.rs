@@ -56,6 +56,13 @@ impl<'r> Cursor<'r> {
         })
     }
 
+    pub(crate) fn shrink(&mut self) {
+        match self {
+            Self::Typed { texts, .. } => *texts = ResultRow::default(),
+            Self::File { rows, .. } => *rows = ResultRows::default(),
+        }
+    }
+
     /// The texts of the next row.
     pub(crate) fn next_texts(&mut self) -> io::Result<Option<&ResultRow>> {
         match self {

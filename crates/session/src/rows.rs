@@ -13,6 +13,7 @@ use crate::csv::{self, Csv, CsvWriter, write_row};
 use crate::port::Port;
 use crate::report::Report;
 use crate::row::{Cursor, Row};
+use crate::temporary::Charge;
 use crate::{Error, temporary};
 
 /// Rows with named and typed columns. Those of a job are kept as the CSV that its receipt names, in which an empty field
@@ -58,25 +59,25 @@ impl Rows {
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
             write_row(row, &mut text);
         }
-        let mut file = CsvWriter::new(folder, text.len() as u64)?;
-        file.write(&text, || Ok(()))?;
+        let mut file = CsvWriter::new(folder, text.len() as u64, None)?;
+        file.write(&text)?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
         Ok(Self { columns, count, job: None, receipt: None, content: Content::Csv(file.finish()) })
     }
 
-    /// The rows of a look-up. Many go to a file in `folder`, if `check_room` allows their bytes.
+    /// The rows of a look-up. Many go to a file in `folder`, within the share of a port.
     pub(crate) fn of_typed(
         columns: Vec<(String, Type)>,
         rows: TypedRows,
-        (folder, check_room): (&Path, impl FnOnce(u64) -> io::Result<()>),
+        (folder, port): (&Path, Option<&dyn Port>),
     ) -> Result<Self, cortado_sdk::Error> {
         let count = rows.rows() as u64;
         let content = if rows.bytes() as u64 <= Csv::MEMORY_BYTES {
             Content::Typed(Arc::new(rows))
         } else {
             let text = csv::of_typed(columns.iter().map(|(name, _)| &**name), &rows);
-            let mut file = CsvWriter::new(folder, text.len() as u64)?;
-            file.write(&text, || check_room(text.len() as u64))?;
+            let mut file = CsvWriter::new(folder, text.len() as u64, port)?;
+            file.write(&text)?;
             Content::Csv(file.finish())
         };
         Ok(Self { columns, count, job: None, receipt: None, content })
@@ -99,7 +100,7 @@ impl Rows {
         if self.bytes_in_memory().is_some() {
             let mut file = temporary::file(folder)?;
             io::copy(&mut self.report().open()?, &mut file).map_err(temporary::failed(folder))?;
-            self.content = Content::Csv(Csv::File(file));
+            self.content = Content::Csv(Csv::File(file, Charge::default()));
         }
         Ok(())
     }
@@ -154,11 +155,14 @@ impl Rows {
             Content::Csv(Csv::Memory(bytes)) => {
                 Cursor::of_file(Box::new(io::Cursor::new(bytes.clone())))
             }
-            Content::Csv(Csv::File(file)) => file.reopen().and_then(|file| {
+            Content::Csv(Csv::File(file, _)) => file.reopen().and_then(|file| {
                 Cursor::of_file(Box::new(BufReader::with_capacity(64 << 10, file)))
             }),
         };
-        cursor.map(RowsReader).map_err(|source| self.unreadable(source))
+        let cursor = cursor.map_err(|source| self.unreadable(source))?;
+        let charge =
+            if let Content::Csv(Csv::File(_, charge)) = self.content { Some(charge) } else { None };
+        Ok(RowsReader { cursor, _charge: charge })
     }
 
     /// Visits the first rows.
@@ -191,7 +195,10 @@ impl Rows {
 }
 
 /// Reads [`Rows`] one by one.
-pub struct RowsReader(Cursor<'static>);
+pub struct RowsReader {
+    cursor: Cursor<'static>,
+    _charge: Option<Charge>,
+}
 
 impl RowsReader {
     /// The next row; `None` after the last one.
@@ -200,7 +207,7 @@ impl RowsReader {
     /// If the temporary file can't be read.
     #[inline]
     pub fn next_row(&mut self) -> Result<Option<Row<'_>>, Error> {
-        self.0.next_row().map_err(Self::failed)
+        self.cursor.next_row().map_err(Self::failed)
     }
 
     /// The texts of the next row.
@@ -208,7 +215,12 @@ impl RowsReader {
     /// # Errors
     /// Like [`RowsReader::next_row`].
     pub fn read(&mut self) -> Result<Option<&ResultRow>, Error> {
-        self.0.next_texts().map_err(Self::failed)
+        self.cursor.next_texts().map_err(Self::failed)
+    }
+
+    /// Frees what long rows have left, because the next row is not wanted soon.
+    pub fn shrink(&mut self) {
+        self.cursor.shrink();
     }
 
     fn failed(source: io::Error) -> Error {
@@ -222,18 +234,19 @@ pub struct RowsWriter {
     unwritten: Vec<u8>,
     width: usize,
     count: u64,
-    port: Option<Arc<dyn Port>>,
+    charge: Charge,
 }
 
 impl RowsWriter {
     pub(crate) fn new(
         folder: &Path,
         width: usize,
-        port: Option<Arc<dyn Port>>,
+        port: Option<&dyn Port>,
     ) -> Result<Self, cortado_sdk::Error> {
         let mut unwritten = Vec::new();
         write_row(vec![Some(""); width], &mut unwritten);
-        Ok(Self { file: temporary::file(folder)?, unwritten, width, count: 0, port })
+        let charge = Charge::of(port)?;
+        Ok(Self { file: temporary::file(folder)?, unwritten, width, count: 0, charge })
     }
 
     /// Adds a row.
@@ -248,9 +261,9 @@ impl RowsWriter {
     }
 
     fn flush(&mut self) -> Result<(), cortado_sdk::Error> {
-        let room =
-            self.port.as_ref().map_or(Ok(()), |port| port.check_room(self.unwritten.len() as u64));
-        room.and_then(|()| self.file.write_all(&self.unwritten))
+        self.charge.grow(self.unwritten.len() as u64)?;
+        self.file
+            .write_all(&self.unwritten)
             .map_err(|source| cortado_sdk::Error::io("write", self.file.path(), source))?;
         self.unwritten.clear();
         Ok(())
@@ -263,7 +276,7 @@ impl RowsWriter {
     pub fn finish(mut self) -> Result<Rows, cortado_sdk::Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
-        let content = Content::Csv(Csv::File(self.file));
+        let content = Content::Csv(Csv::File(self.file, self.charge));
         Ok(Rows { columns, count: self.count, job: None, receipt: None, content })
     }
 }

@@ -15,24 +15,28 @@ use crate::json::JsonRows;
 use crate::lock::lock;
 use crate::port::Port;
 use crate::rows::Rows;
-use crate::temporary;
+use crate::temporary::{self, Charge};
 
 /// A temporary folder with the files of a job. It vanishes with its last clone.
 #[derive(Clone, Debug)]
 pub struct Staging {
     pub(crate) path: PathBuf,
-    folder: Arc<Mutex<TempDir>>,
+    /// With the charges of its files.
+    folder: Arc<Mutex<(TempDir, Vec<Charge>)>>,
 }
 
 impl Staging {
     pub(crate) fn new(within: &Path) -> Result<Self, Error> {
         let folder = temporary::folder(within)?;
-        Ok(Self { path: folder.path().to_owned(), folder: Arc::new(Mutex::new(folder)) })
+        Ok(Self {
+            path: folder.path().to_owned(),
+            folder: Arc::new(Mutex::new((folder, Vec::new()))),
+        })
     }
 
     /// Leaves the folder on the disk, so that its job can be resumed.
     pub fn keep(&self) {
-        lock(&self.folder).disable_cleanup(true);
+        lock(&self.folder).0.disable_cleanup(true);
     }
 
     /// Writes the file that [`table`] describes, if the port has room for it.
@@ -42,11 +46,12 @@ impl Staging {
         rows: Rows,
         port: Option<Arc<dyn Port>>,
     ) -> Result<(), Error> {
-        let path = self.path.join(name);
+        let (path, folder) = (self.path.join(name), Arc::clone(&self.folder));
         blocking(move || {
             let (mut rows, failed) = (rows, |source| Error::io("write", &path, source));
-            let bytes = measure(&rows)?;
-            port.map_or(Ok(()), |port| port.check_room(bytes)).map_err(failed)?;
+            let charge = Charge::of(port.as_deref())?;
+            charge.grow(measure(&rows)?)?;
+            lock(&folder).1.push(charge);
             rows.columns.iter_mut().enumerate().for_each(|(at, (name, _))| *name = key(at));
             let mut file = BufWriter::new(File::create(&path).map_err(failed)?);
             JsonRows::of(&rows.report())?.write_objects(&mut file, &path)?;

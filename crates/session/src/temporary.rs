@@ -7,7 +7,25 @@ use std::path::Path;
 
 use tempfile::{NamedTempFile, TempDir};
 
+use crate::port::{FileCharge, Port};
+
 const PREFIX: &str = "cortado-";
+
+/// What a file takes of its caller's share, if there are shares.
+#[derive(Debug, Default)]
+pub(crate) struct Charge(Option<Box<dyn FileCharge>>);
+
+impl Charge {
+    /// That of a new file.
+    pub(crate) fn of(port: Option<&dyn Port>) -> Result<Self, Error> {
+        port.map_or(Ok(None), Port::charge_file).map(Self)
+    }
+
+    /// Counts bytes that are about to be written.
+    pub(crate) fn grow(&self, bytes: u64) -> Result<(), Error> {
+        self.0.as_ref().map_or(Ok(()), |charge| charge.grow(bytes))
+    }
+}
 
 /// Makes an empty file that vanishes when it is dropped.
 pub(crate) fn file(within: &Path) -> Result<NamedTempFile, Error> {

@@ -1,14 +1,17 @@
 //! Scratch files, to which tasks spill. They have no name, so they vanish when they are dropped, and in a crash.
 
+use std::collections::HashMap;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use cortado_engine::{ScratchError, ScratchFile, mebi};
 use cortado_protocol::NodeId;
+use cortado_protocol::limits::exceeds_share;
+use cortado_session::lock;
 
 /// Bytes of a file from which on another thread closes it: the kernel frees its blocks during that call.
 const CLOSE_ASIDE_BYTES: u64 = 16 << 20;
@@ -19,12 +22,13 @@ pub struct ScratchSpace {
     folder: PathBuf,
     /// Bytes that stay free: the log's reserve, and as much again for the batches of other jobs.
     kept: u64,
-    /// Bytes in the files that exist.
-    used: AtomicU64,
+    /// Bytes in the files that exist, by the [accounts](cortado_core::task::Task::account) of their tasks.
+    used: Mutex<HashMap<u64, u64>>,
 }
 
 struct Unnamed {
     space: Arc<ScratchSpace>,
+    account: u64,
     /// `None` only while it is dropped.
     file: Option<File>,
     len: AtomicU64,
@@ -34,17 +38,22 @@ impl ScratchSpace {
     /// Scratch files in this folder, on a disk whose log keeps a reserve of so many bytes.
     #[must_use]
     pub fn new(node: NodeId, folder: PathBuf, reserve: u64) -> Arc<Self> {
-        Arc::new(Self { node, folder, kept: reserve.saturating_mul(2), used: AtomicU64::new(0) })
+        Arc::new(Self { node, folder, kept: reserve.saturating_mul(2), used: Mutex::default() })
     }
 
-    /// Makes an empty file.
+    /// Makes an empty file, whose bytes count against the share of an account.
     ///
     /// # Errors
     /// If the system refuses it.
-    pub fn create(self: &Arc<Self>) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+    pub fn create(self: &Arc<Self>, account: u64) -> Result<Arc<dyn ScratchFile>, ScratchError> {
         let file =
             tempfile::tempfile_in(&self.folder).map_err(|error| self.failed("make", &error))?;
-        Ok(Arc::new(Unnamed { space: Arc::clone(self), file: Some(file), len: AtomicU64::new(0) }))
+        Ok(Arc::new(Unnamed {
+            space: Arc::clone(self),
+            account,
+            file: Some(file),
+            len: AtomicU64::new(0),
+        }))
     }
 
     fn failed(&self, action: &str, error: &io::Error) -> ScratchError {
@@ -54,18 +63,24 @@ impl ScratchSpace {
         ))
     }
 
-    fn check_room(&self, bytes: u64) -> Result<(), ScratchError> {
+    fn check_room(&self, account: u64, bytes: u64) -> Result<(), ScratchError> {
         let disk = rustix::fs::statvfs(&self.folder)
             .map_err(|error| self.failed("write", &error.into()))?;
         let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-        if free >= self.kept.saturating_add(bytes) {
+        let accounts = lock(&self.used);
+        let own = accounts.get(&account).unwrap_or(&0) + bytes;
+        if free
+            .checked_sub(self.kept.saturating_add(bytes))
+            .is_some_and(|left| !exceeds_share(own, left))
+        {
             return Ok(());
         }
         let [used, free, kept] =
-            [self.used.load(Ordering::Relaxed), free, self.kept].map(|bytes| mebi(bytes as usize));
+            [accounts.values().sum(), free, self.kept].map(|bytes| mebi(bytes as usize));
         Err(ScratchError(format!(
             "the job does not fit in memory, and the disk of {} is full: scratch files take {used}, {free} are free, \
-             and {kept} must stay free (twice disk_reserve_mib); free space there, or raise memory_mib",
+             and {kept} must stay free (twice disk_reserve_mib), beside a quarter of what the job's owner takes; free \
+             space there, or raise memory_mib",
             self.node
         )))
     }
@@ -80,11 +95,11 @@ impl Unnamed {
 impl ScratchFile for Unnamed {
     fn write(&self, at: u64, bytes: &[u8]) -> Result<(), ScratchError> {
         let len = bytes.len() as u64;
-        self.space.check_room(len)?;
+        self.space.check_room(self.account, len)?;
         let written = self.file().and_then(|file| file.write_all_at(bytes, at));
         written.map_err(|error| self.space.failed("write", &error))?;
         self.len.fetch_add(len, Ordering::Relaxed);
-        self.space.used.fetch_add(len, Ordering::Relaxed);
+        *lock(&self.space.used).entry(self.account).or_default() += len;
         Ok(())
     }
 
@@ -101,7 +116,10 @@ impl ScratchFile for Unnamed {
 impl Drop for Unnamed {
     fn drop(&mut self) {
         let (file, len) = (self.file.take(), *self.len.get_mut());
-        self.space.used.fetch_sub(len, Ordering::Relaxed);
+        let mut accounts = lock(&self.space.used);
+        let left = accounts.remove(&self.account).unwrap_or(0) - len;
+        accounts.extend((left > 0).then_some((self.account, left)));
+        drop(accounts);
         if len >= CLOSE_ASIDE_BYTES {
             // The event loop may drop a file. If the system refuses a thread, the file is closed here.
             let _ =
@@ -119,12 +137,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let space =
             |reserve| ScratchSpace::new("n1".parse().unwrap(), folder.path().to_owned(), reserve);
-        let file = space(0).create().unwrap();
+        let file = space(0).create(1).unwrap();
         file.write(0, b"abcd").unwrap();
         let mut read = [0; 2];
         file.read(1, &mut read).unwrap();
         assert_eq!((&read, std::fs::read_dir(folder.path()).unwrap().count()), (b"bc", 0));
-        let error = space(1 << 60).create().unwrap().write(0, b"a").unwrap_err().0;
+        let error = space(1 << 60).create(1).unwrap().write(0, b"a").unwrap_err().0;
         assert!(error.contains("the disk of n1 is full: scratch files take 0.0 MiB"), "{error}");
     }
 }

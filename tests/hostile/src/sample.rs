@@ -426,6 +426,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         ),
         empty(PeerMessage::Access(access())),
         empty(PeerMessage::Access(access_with_scram())),
+        empty(PeerMessage::Access(access_with_expiries())),
         (work(Work::Views), to_postcard(&crate::views::request())),
         empty(PeerMessage::LogInDoubt),
         empty(PeerMessage::DiskStatus(DiskStatus {
@@ -553,6 +554,17 @@ fn access_with_scram() -> Access {
     access
 }
 
+fn access_with_expiries() -> Access {
+    let (mut access, publisher) = (
+        access_with_scram(),
+        Token { id: 8, hash: [4; 32], name: "app".to_owned(), role: Role::Publisher, ..token() },
+    );
+    access.add_publisher(publisher, vec!["usage".to_owned()]).expect("there is room");
+    access.expire_at(7, 9);
+    access.expire_at(8, 9);
+    access
+}
+
 fn access() -> Access {
     let mut access = Access::default();
     access.add(token()).expect("there is room");
@@ -597,6 +609,13 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Access(AccessRequest::Revoke(3)),
         ClientRequest::Access(AccessRequest::RevokeToken(3)),
         ClientRequest::Access(AccessRequest::AddWithScram(token(), SCRAM_KEYS)),
+        ClientRequest::Access(AccessRequest::AddExpiring(
+            token(),
+            vec!["usage".to_owned()],
+            Some(SCRAM_KEYS),
+            9,
+        )),
+        ClientRequest::Access(AccessRequest::ListExpiring),
     ]
     .into_iter()
     .chain(stream_requests())

@@ -133,5 +133,12 @@ Example:
         /// repeated
         #[arg(long = "stream", value_name = "NAME")]
         streams: Vec<String>,
+        /// How long it is valid, such as 90d or 12h. Without this, it lasts until it is revoked
+        #[arg(long, value_name = "SPAN", value_parser = lifetime_ms)]
+        expires: Option<u64>,
     },
+}
+
+fn lifetime_ms(text: &str) -> Result<u64, cortado_engine::CompileError> {
+    cortado_stream::parse_span(text).map(i64::unsigned_abs)
 }

@@ -9,6 +9,7 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
+use cortado_protocol::limits::exceeds_share;
 use cortado_protocol::view::ViewId;
 
 use super::State;
@@ -26,6 +27,13 @@ impl State {
     /// The streams and views, ordered by id.
     pub fn names(&self) -> impl Iterator<Item = &Name> {
         self.names.values().map(|entry| &entry.name).filter(|name| is_listed(name))
+    }
+
+    /// The number of an owner's streams and views, if that is more than its share.
+    #[must_use]
+    pub fn names_beyond_share(&self, owner: &str) -> Option<u64> {
+        let own = self.names().filter(|name| name.owner == owner).count() as u64;
+        exceeds_share(own, NAMES.saturating_sub(self.names().count()) as u64).then_some(own)
     }
 
     /// A stream or a view in any state.

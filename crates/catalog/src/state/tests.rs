@@ -196,6 +196,25 @@ fn snapshots_leave_room_for_tables() {
 }
 
 #[test]
+fn a_client_leaves_room_for_others_and_for_admins() {
+    let (mut state, mut ids) = (State::default(), 1..);
+    let mut fill = |owner: &str, is_admin: bool| {
+        let create = |id: &u64| {
+            let mut commit = commit_of_a_part(&state, *id);
+            let (name, definition) = (id.to_string(), "x".repeat(120 << 10));
+            commit.edits[0].heading =
+                Some(Heading { name, owner: owner.into(), definition, ..Heading::default() });
+            let (transaction, client) =
+                (Box::new(commit.clone().into()), (!is_admin).then(|| owner.into()));
+            state.apply(&Change::Transact { transaction, client });
+            state.verdict(&commit) == Some(Verdict::Committed)
+        };
+        ids.by_ref().take_while(create).count()
+    };
+    assert_eq!([fill("bob", false), fill("eve", false), fill("root", true)], [81, 17, 4]);
+}
+
+#[test]
 fn a_list_since_a_version_has_what_has_changed_unless_a_name_has() {
     let mut state = State::default();
     let [table, other] = ["t", "u"].map(|name| load(&mut state, name, true).0);

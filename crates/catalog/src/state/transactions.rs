@@ -10,10 +10,11 @@ use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Access, Keys, NameId, Transaction};
-use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, ObjectKind, Stripes, Verdict};
+use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
+use super::room::is_of_snapshot;
 use super::{Decided, Phase, State, streams};
 use crate::change::Table;
 use crate::entry::{Entry, Reservation};
@@ -24,14 +25,6 @@ use crate::reservations::invalidates;
 pub(super) const VERDICTS: usize = 1_024;
 /// From protocol 25 on, up to so many stay while their transactions may be running.
 const LEASED_VERDICTS: usize = 16_384;
-/// Most objects. Their names fit one answer.
-const OBJECTS: usize = 8_000;
-/// Most bytes of all contents. The state fits one file and one message.
-const BYTES: usize = 12 << 20;
-/// Most bytes of all snapshots, so that tables keep room.
-const SNAPSHOT_BYTES: usize = BYTES / 2;
-/// Most bytes of one content.
-const OBJECT_BYTES: usize = 512 << 10;
 
 impl State {
     /// What has become of a commit; `None` if it has not arrived.
@@ -77,9 +70,14 @@ impl State {
         self.objects.get(&id).is_none_or(is_noted) && self.writes.are_as_of(version, id, keys)
     }
 
-    /// A refusal is remembered, too, so that no late copy of the commit takes effect.
-    pub(super) fn decide(&mut self, transaction: &Transaction, client: Option<&str>) {
-        let (commit, verdict) = (&transaction.commit, self.judge(transaction, client));
+    /// A refusal is remembered, too, so that no late copy of the commit takes effect. The `sharer` gets only its share of the room.
+    pub(super) fn decide(
+        &mut self,
+        transaction: &Transaction,
+        client: Option<&str>,
+        sharer: Option<&str>,
+    ) {
+        let (commit, verdict) = (&transaction.commit, self.judge(transaction, client, sharer));
         self.decided.push_back(Decided { commit: commit.id, version: self.version, verdict });
         self.end_reservations(|reservation| reservation.session == commit.session);
         if verdict != Verdict::Committed {
@@ -140,7 +138,12 @@ impl State {
         }
     }
 
-    fn judge(&self, transaction: &Transaction, client: Option<&str>) -> Verdict {
+    fn judge(
+        &self,
+        transaction: &Transaction,
+        client: Option<&str>,
+        sharer: Option<&str>,
+    ) -> Verdict {
         let Transaction { commit, streams, .. } = transaction;
         if client.is_some_and(|client| self.owners(transaction).any(|owner| owner != client))
             || !commit.edits.iter().all(is_well_formed)
@@ -160,7 +163,7 @@ impl State {
             refusal
         } else if self.must_wait(transaction) {
             Verdict::Busy
-        } else if !self.has_room(&commit.edits) {
+        } else if !self.has_room(&commit.edits, sharer) {
             Verdict::Full
         } else {
             Verdict::Committed
@@ -291,28 +294,6 @@ impl State {
             && staying.all(|(_, entry)| !names.contains(&(&entry.named.owner, &entry.named.name)))
     }
 
-    /// What shrinks an object always has room.
-    fn has_room(&self, edits: &[Edit]) -> bool {
-        let ([mut bytes, mut of_snapshots], mut objects) =
-            (self.objects.bytes(), self.objects.len());
-        edits.iter().all(|edit| {
-            let old = self
-                .objects
-                .get(&edit.object)
-                .map(|entry| entry.content.clone())
-                .unwrap_or_default();
-            let before = old.bytes();
-            let after = edit.applied_to(old).bytes();
-            (bytes, objects) =
-                (bytes + after.saturating_sub(before), objects + usize::from(edit.creates));
-            if is_of_snapshot(edit) {
-                of_snapshots += after;
-            }
-            !(edit.creates && (objects > OBJECTS || of_snapshots > SNAPSHOT_BYTES))
-                && (after <= before || after <= OBJECT_BYTES && bytes <= BYTES)
-        })
-    }
-
     fn edit(&mut self, edit: &Edit) {
         if let Some(Heading { name, owner, kind, .. }) = &edit.heading {
             let named = Table { name: name.clone(), owner: owner.clone() };
@@ -340,10 +321,6 @@ impl State {
             self.remove_loads_of(edit.object, |phase| phase == Phase::Pending);
         }
     }
-}
-
-fn is_of_snapshot(edit: &Edit) -> bool {
-    edit.heading.as_ref().is_some_and(|heading| heading.kind == ObjectKind::Snapshot)
 }
 
 fn is_well_formed(Edit { object, creates, heading, .. }: &Edit) -> bool {

@@ -327,7 +327,7 @@ fn create(
             ))
             .into());
         }
-        None => {}
+        None => names::check_share(facts, job)?,
     }
     check_definition(facts, out, job, stream, &spec)?;
     let view = stream.new_views.id_for(facts, job, &spec.name);

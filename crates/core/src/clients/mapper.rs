@@ -39,6 +39,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const ASK_EVERY: Duration = Duration::from_millis(300);
 /// How long an answer of the coordinator is valid.
 const TRUST_FOR: Duration = Duration::from_secs(2);
+/// The same while batches of a job are mapped. That may take long, and ends with the job.
+const TRUST_AT_WORK: Duration = Duration::from_millis(500);
 /// Number of compiled schema sets of a stream beyond which they are dropped.
 const COMPILED_SETS: usize = 16;
 
@@ -54,6 +56,8 @@ struct Known {
     publishers: Option<BTreeSet<Edge>>,
     /// Why the stream takes no events, if it takes none.
     held: Option<String>,
+    /// The tasks that map the batches of a job end when this is dropped.
+    demand: Arc<()>,
 }
 
 #[derive(Default)]
@@ -239,7 +243,9 @@ impl Mapper {
                 let reason = "the job's coordinator does not answer".to_owned();
                 out.answer_batch(&batch, BatchOutcome::Retry { reason });
             }
-            if !state.waiting.is_empty() {
+            if !state.waiting.is_empty()
+                || state.is_mapping() && now >= state.told_at + TRUST_AT_WORK
+            {
                 asking.push(*job);
             }
         }
@@ -266,6 +272,10 @@ impl Mapper {
 }
 
 impl MapperJob {
+    fn is_mapping(&self) -> bool {
+        self.known.as_ref().is_some_and(|known| Arc::weak_count(&known.demand) > 0)
+    }
+
     /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of those
     /// sets that do not have [`Rules::V1`]. Returns false if a task has to plan some of that first.
     fn runs(
@@ -316,7 +326,13 @@ impl MapperJob {
 
 impl Known {
     fn new(plan: Arc<BoundPlan>) -> Self {
-        Self { plan, schemas: BTreeMap::new(), publishers: None, held: None }
+        Self {
+            plan,
+            schemas: BTreeMap::new(),
+            publishers: None,
+            held: None,
+            demand: Arc::default(),
+        }
     }
 
     /// Adds the sets that are new; returns false if tasks have to plan some first. Old ones make room; they are
@@ -388,7 +404,8 @@ fn map(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
         return refuse(out, &batch, message);
     }
     let mapping = mapping(plan, Edge::table(table), &batch);
-    let task = Task::Map { plan: Arc::clone(plan), header: batch.header, payload: batch.payload };
+    let (plan, demand) = (Arc::clone(plan), Arc::downgrade(&known.demand));
+    let task = Task::Map { plan, header: batch.header, payload: batch.payload, demand };
     out.run(task, Purpose::Map(mapping));
 }
 
@@ -459,6 +476,12 @@ fn mapping(plan: &BoundPlan, edge: Edge, batch: &Batch) -> Mapping {
     let source = Source { content: header.content, bytes: payload.len() as u32, rows: 0 };
     let home = edge.as_table().and_then(|table| plan.home(table, header.number));
     Mapping { ticket, key, slots: plan.spec.slots, home, is_sparse: header.is_sparse(), source }
+}
+
+/// The job of a batch has ended before that was mapped. The client learns why when it sends the batch again.
+pub(crate) fn abandoned(out: &mut Outbox, Mapping { ticket, key, .. }: Mapping) {
+    let outcome = BatchOutcome::Retry { reason: "the job seems to have ended".to_owned() };
+    out.settle_batches(key, &[ticket], &outcome);
 }
 
 /// A batch was mapped: returns its entry, its client's ticket and the number of rejected rows.

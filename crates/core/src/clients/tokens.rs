@@ -17,18 +17,30 @@ pub(crate) enum Applied {
 }
 
 /// Applies a request to the list.
-pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
+pub(crate) fn apply(access: &mut Access, request: AccessRequest, has_protocol_25: bool) -> Applied {
     let refuse = |kind, message| {
         Applied::Answer(Box::new(ClientResponse::error(kind, message)), Bytes::new())
     };
     let changed = match request {
-        AccessRequest::List => {
-            let secret = |token: &Token| Token { hash: [0; 32], ..token.clone() };
-            let tokens = access.tokens().map(secret).collect();
-            return Applied::Answer(
-                Box::new(ClientResponse::Access(tokens)),
-                frame::to_postcard(access.scopes()),
-            );
+        AccessRequest::List => return list(access, frame::to_postcard(access.scopes())),
+        AccessRequest::ListExpiring => {
+            return list(access, frame::to_postcard(&(access.scopes(), access.expiries())));
+        }
+        AccessRequest::AddExpiring(..) if !has_protocol_25 => {
+            let message = "a token that expires needs protocol 25: upgrade all nodes first; see `cortado nodes`";
+            return refuse(ErrorKind::BadInput, message.to_owned());
+        }
+        AccessRequest::AddExpiring(token, streams, keys, unix_ms) => {
+            let id = token.id;
+            let lasting = match keys {
+                Some(keys) => AccessRequest::AddWithScram(token, keys),
+                None => AccessRequest::AddPublisher(token, streams),
+            };
+            let applied = apply(access, lasting, has_protocol_25);
+            if matches!(applied, Applied::Keep { changed: true }) {
+                access.expire_at(id, unix_ms);
+            }
+            return applied;
         }
         AccessRequest::AddPublisher(token, streams) if are_streams(&streams) => {
             access.add_publisher(token, streams)
@@ -54,6 +66,12 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
         Ok(changed) => Applied::Keep { changed },
         Err(full) => refuse(ErrorKind::BadInput, full.to_string()),
     }
+}
+
+/// The tokens without their hashes.
+fn list(access: &Access, tail: Bytes) -> Applied {
+    let tokens = access.tokens().map(|token| Token { hash: [0; 32], ..token.clone() });
+    Applied::Answer(Box::new(ClientResponse::Access(tokens.collect())), tail)
 }
 
 fn are_streams(names: &[String]) -> bool {

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
+use cortado_protocol::limits::exceeds_share;
 use cortado_protocol::rights::{Caller, Right};
 
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, JobLog};
 
 /// Most queries that run or wait at one coordinator.
-const OPEN: usize = 256;
+const OPEN: u64 = 256;
 /// A query is given up if nobody has asked for it for so long. Its session asks every second.
 const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 
@@ -31,12 +32,16 @@ pub(crate) fn check_new(
     if caller.name.is_empty() || !plan.plan.streams().is_empty() {
         caller.may(Right::Submit)?;
     }
-    let open = facts.jobs.queries().filter(|(_, log)| log.ended().is_none());
-    let (count, bytes) =
-        open.fold((0, plan.bytes), |(count, bytes), (_, log)| (count + 1, bytes + log.bytes()));
-    if count >= OPEN || count > 0 && bytes > facts.config.memory.jobs / 4 {
+    let open = facts.jobs.queries().map(|(_, log)| log).filter(|log| log.ended().is_none());
+    let (mut count, mut own, mut bytes) = (0, 0, plan.bytes);
+    for log in open {
+        own += u64::from(log.brief.as_ref().is_some_and(|brief| brief.owner() == plan.spec.owner));
+        (count, bytes) = (count + 1, bytes + log.bytes());
+    }
+    let is_full = count >= OPEN || count > 0 && bytes > facts.config.memory.jobs / 4;
+    if is_full || exceeds_share(own, OPEN - count) {
         return Err(ClientError::unavailable(format!(
-            "{count} queries wait at this coordinator: try again"
+            "{count} queries wait at this coordinator, and {own} are yours: try again"
         )));
     }
     Ok(())

@@ -13,6 +13,7 @@ use cortado_engine::mebi;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Fate;
 use cortado_protocol::client::ClientError;
+use cortado_protocol::limits::exceeds_share;
 
 use crate::facts::Facts;
 use crate::jobs::log::JobLog;
@@ -35,7 +36,7 @@ impl Share {
 
     /// Whether the owner can have no more.
     const fn fills(self, room: usize) -> bool {
-        self.all >= room || self.own > 4 * (room - self.all)
+        self.all >= room || exceeds_share(self.own as u64, (room - self.all) as u64)
     }
 }
 

@@ -14,7 +14,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::{Bytes, BytesMut};
 use cortado_engine::stages::{Computed, Merged, Source, Stage, compute};
-use cortado_engine::{Block, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within};
+use cortado_engine::{Block, MAP_BYTES, MapError, Mapped, Run, Space, Spool, map_within, steps};
 use cortado_protocol::client::{ClientError, Reject};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{BatchHeader, Manifest};
@@ -33,7 +33,7 @@ use crate::memory::LARGE_BATCH;
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
-use crate::storage::reading::{ScratchOf, Stop, for_each, read_whole};
+use crate::storage::reading::{Demand, ScratchOf, Stop, for_each, read_whole};
 use crate::storage::record::Located;
 use crate::streams::shard_work::{Products, ShardWork};
 use crate::streams::task::shard_reader::ViewScan;
@@ -55,6 +55,8 @@ pub enum Task {
         header: BatchHeader,
         /// The records.
         payload: Bytes,
+        /// The task ends early once this is dropped.
+        demand: Weak<()>,
     },
     /// Turn a batch of events into deltas.
     MapEvents {
@@ -194,6 +196,34 @@ impl Task {
         }
     }
 
+    /// Whether it works for a job or a statement, and not for events or for a look-up.
+    #[must_use]
+    pub const fn is_of_job(&self) -> bool {
+        matches!(self, Self::Map { .. } | Self::Stage { .. } | Self::End(..) | Self::Rejects { .. })
+    }
+
+    /// Whom it is charged to: the owner of its job, or its stream. Tasks that only move bytes have 0.
+    #[must_use]
+    pub fn account(&self) -> u64 {
+        match self {
+            Self::Map { plan, .. }
+            | Self::Stage { plan, .. }
+            | Self::End(Ending { plan, .. }, _)
+            | Self::Rejects { plan, .. } => client_key(&plan.spec.owner),
+            _ => self.of().map_or(0, |(job, _)| job.0 as u64),
+        }
+    }
+
+    /// Lets it spill at a part of its memory. Its output stays the same.
+    pub fn divide_memory(&mut self, parts: usize) {
+        if let Self::Stage { memory, .. }
+        | Self::ReadEvents { memory, .. }
+        | Self::Fold(FoldTask { memory, .. }) = self
+        {
+            *memory /= parts;
+        }
+    }
+
     /// Whether it is a short task that takes many milliseconds, and that no post or look-up waits for: a large batch, or a
     /// step of a merge or a sweep.
     #[must_use]
@@ -246,7 +276,7 @@ pub enum TaskOutput {
     Planned(Result<Planned, ClientError>),
     /// Of [`Task::Stage`].
     Computed(Computed),
-    /// Of a [`Task::Stage`] or a [`Task::Plan`] that nobody wants any more.
+    /// Of a task that nobody wants any more.
     Abandoned,
     /// Of [`Task::Evict`].
     Evicted,
@@ -292,23 +322,28 @@ impl std::fmt::Debug for TaskOutput {
     }
 }
 
-/// Runs a task.
+/// Runs a task. Its kernels end soon after it is given up, or the node stops.
 pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
+    let requester = match &task {
+        Task::Map { demand, .. } | Task::Stage { demand, .. } => Some(demand.clone()),
+        _ => None,
+    };
+    let demand = Demand { requester, stopping: records.stopping() };
+    if !demand.lasts() {
+        return TaskOutput::Abandoned;
+    }
+    let watched = demand.clone();
+    steps::watched(move |_| watched.lasts(), || perform(task, demand, records))
+        .unwrap_or(TaskOutput::Abandoned)
+}
+
+fn perform(task: Task, demand: Demand, records: &dyn Records) -> TaskOutput {
     let scratch = ScratchOf { records, demand: None };
     let done = match task {
-        Task::Plan(_) if records.is_stopping() => Ok(TaskOutput::Abandoned),
         Task::Plan(planning) => Ok(TaskOutput::Planned(planning.run())),
-        Task::Map { plan, header, payload } => Ok(map(&plan, &header, &payload, records)),
+        Task::Map { plan, header, payload, .. } => Ok(map(&plan, &header, &payload, records)),
         Task::Stage {
-            plan,
-            stage,
-            partitions,
-            pieces,
-            batches,
-            views,
-            memory,
-            demand,
-            float_sums,
+            plan, stage, partitions, pieces, batches, views, memory, float_sums, ..
         } => {
             let scratch = ScratchOf { demand: Some(demand), ..scratch };
             records.takes(memory.min(input_bytes(&pieces, &batches, &views) as usize));

@@ -23,7 +23,11 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        match tokens::apply(&mut self.facts.access, request) {
+        if matches!(request, AccessRequest::AddExpiring(..)) {
+            self.fix_protocol();
+        }
+        let has_protocol_25 = self.facts.has_protocol_25();
+        match tokens::apply(&mut self.facts.access, request, has_protocol_25) {
             Applied::Answer(response, tail) => self.out.reply_with(ticket, *response, tail),
             Applied::Keep { changed } => {
                 if changed {

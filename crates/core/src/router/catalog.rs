@@ -95,7 +95,7 @@ impl Core {
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}
         }
-        let change = requests::change(&caller, &request);
+        let change = requests::change(&caller, &request, self.facts.has_protocol_25());
         self.ask_catalog(change, Waiter::Client(ticket, caller, request));
     }
 

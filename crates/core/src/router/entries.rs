@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cortado_engine::{MapError, Mapped};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{NotStored, PeerMessage};
@@ -16,6 +15,7 @@ use crate::effect::StateFile;
 use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
 use crate::jobs::purpose::{Mapping, Purpose};
+use crate::jobs::task::TaskOutput;
 use crate::storage::intake;
 use crate::storage::ledger::{Durable, Taken};
 use crate::storage::record::{MovedRecord, RecordRef};
@@ -23,9 +23,12 @@ use crate::storage::replicate::{Asker, Failed};
 
 impl Core {
     /// A batch was mapped: its entry is replicated.
-    pub(super) fn on_mapped(&mut self, mapping: Mapping, mapped: Result<Mapped, MapError>) {
-        if let Some(batch) = mapper::mapped(&mut self.out, mapping, mapped) {
-            self.bulk.add(&self.facts, batch);
+    pub(super) fn on_mapped(&mut self, mapping: Mapping, output: TaskOutput) {
+        if let TaskOutput::Mapped(mapped) = output {
+            let batch = mapper::mapped(&mut self.out, mapping, mapped);
+            batch.into_iter().for_each(|batch| self.bulk.add(&self.facts, batch));
+        } else {
+            mapper::abandoned(&mut self.out, mapping);
         }
         self.release_mapped();
     }

@@ -54,7 +54,17 @@ fn state_files_have_their_released_bytes() {
     scoped.add_publisher(token.clone(), vec!["usage".to_owned()]).unwrap();
     let (mut keyed, keys) = (Access::default(), ScramKeys { stored: [1; 32], server: [2; 32] });
     keyed.add_with_scram(Token { role: Role::Reader, ..token }, keys).unwrap();
-    for (name, access) in [("access with a publisher", scoped), ("access with SCRAM", keyed)] {
+    let mut expiring = keyed.clone();
+    let publisher =
+        Token { id: 4, hash: [4; 32], name: "app".to_owned(), role: Role::Publisher, made_ms: 5 };
+    expiring.add_publisher(publisher, vec!["usage".to_owned()]).unwrap();
+    expiring.expire_at(3, 9);
+    expiring.expire_at(4, 9);
+    for (name, access) in [
+        ("access with a publisher", scoped),
+        ("access with SCRAM", keyed),
+        ("access with an expiry", expiring),
+    ] {
         let bytes = encode(&mut golden, &access);
         golden.bytes(name, &bytes);
         assert_eq!(saved(restored(StateFile::Access, &bytes), StateFile::Access), Some(bytes));

@@ -189,10 +189,7 @@ impl Core {
 
     fn lead_output(&mut self, purpose: Purpose, output: TaskOutput) {
         match purpose {
-            Purpose::Map(mapping) => match output {
-                TaskOutput::Mapped(mapped) => self.on_mapped(mapping, mapped),
-                other => tracing::error!(?other, "mapping gave something else"),
-            },
+            Purpose::Map(mapping) => self.on_mapped(mapping, output),
             Purpose::Plan(key) => self.on_planned(key, output),
             Purpose::Work(key) => self.on_work_done(key, output),
             Purpose::Part(puller) => {

@@ -1,5 +1,6 @@
 //! Reading entries from this node's log, for tasks.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -31,9 +32,9 @@ pub trait Records {
     /// A long task is between two slices: short tasks may run now.
     fn between(&self) {}
 
-    /// Whether the node stops, so that long tasks may end early.
-    fn is_stopping(&self) -> bool {
-        false
+    /// It is set when the node stops, so that tasks may end early.
+    fn stopping(&self) -> Option<Arc<AtomicBool>> {
+        None
     }
 
     /// Makes an empty scratch file, which vanishes when it is dropped.
@@ -49,14 +50,27 @@ pub trait Records {
 pub(crate) struct ScratchOf<'a> {
     pub(crate) records: &'a dyn Records,
     /// That of a task of a stage.
-    pub(crate) demand: Option<Weak<()>>,
+    pub(crate) demand: Option<Demand>,
+}
+
+/// Tells whether a task is still wanted.
+#[derive(Clone)]
+pub(crate) struct Demand {
+    /// Its requester has the other end, if it can give the task up.
+    pub(crate) requester: Option<Weak<()>>,
+    pub(crate) stopping: Option<Arc<AtomicBool>>,
+}
+
+impl Demand {
+    pub(crate) fn lasts(&self) -> bool {
+        self.requester.as_ref().is_none_or(|requester| requester.strong_count() > 0)
+            && self.stopping.as_ref().is_none_or(|stopping| !stopping.load(Ordering::Relaxed))
+    }
 }
 
 impl ScratchOf<'_> {
     pub(crate) fn is_abandoned(&self) -> bool {
-        self.demand
-            .as_ref()
-            .is_some_and(|demand| demand.strong_count() == 0 || self.records.is_stopping())
+        self.demand.as_ref().is_some_and(|demand| !demand.lasts())
     }
 }
 

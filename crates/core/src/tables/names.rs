@@ -10,8 +10,10 @@
 //! lists of jobs, and so go on without a majority.
 
 use cortado_catalog::{Change, Conflict};
+use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::view::ViewId;
@@ -95,6 +97,20 @@ pub(crate) fn reserve_stream(facts: &Facts, spec: &JobSpec, is_of_sql: bool) -> 
     let name =
         Name { id, full: spec.plan_name.clone(), owner: spec.owner.clone(), state, version: 0 };
     needed(facts, Change::Reserve { name, is_of_sql })
+}
+
+/// Checks that the owner of a stream may have one more view. Its streams count against its share of jobs.
+///
+/// # Errors
+/// If it has its share of the catalog's names.
+pub fn check_share(facts: &Facts, job: JobId) -> Result<(), ClientError> {
+    let owner = listed(facts, NameId::of(job)).map(|name| &name.owner);
+    match owner.zip(facts.applied_catalog()).and_then(|(owner, state)| state.names_beyond_share(owner)) {
+        Some(own) => Err(ClientError::bad_input(SqlState::LIMIT.with(format!(
+            "the owner has {own} streams and materialized views, and may have at most four times as many as the cluster has room left for; drop some"
+        )))),
+        None => Ok(()),
+    }
 }
 
 /// The change that has to come before the definition of a new view.

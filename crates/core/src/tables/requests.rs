@@ -31,9 +31,17 @@ pub(crate) fn not_begun() -> ClientResponse {
 }
 
 /// The change of a request that needs no read before it.
-pub(crate) fn change(caller: &Caller, request: &CatalogRequest) -> Option<Change> {
+pub(crate) fn change(
+    caller: &Caller,
+    request: &CatalogRequest,
+    has_protocol_25: bool,
+) -> Option<Change> {
     let client = (caller.role != Role::Admin).then(|| caller.name.clone());
     match request {
+        // Only that form counts against the client's share.
+        CatalogRequest::Commit(commit) if has_protocol_25 => {
+            Some(Change::Transact { transaction: Box::new((**commit).clone().into()), client })
+        }
         CatalogRequest::Commit(commit) => {
             Some(Change::Transaction { commit: commit.clone(), client })
         }

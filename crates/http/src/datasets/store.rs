@@ -46,6 +46,11 @@ impl Datasets {
         Err(Refused::new(StatusCode::INSUFFICIENT_STORAGE, message))
     }
 
+    /// The bytes that temporary files may still take.
+    pub(crate) fn room(&self) -> io::Result<u64> {
+        Ok(self.disk()?.free.saturating_sub(2 * self.reserve))
+    }
+
     /// The space of the disk with the datasets.
     pub(super) fn disk(&self) -> io::Result<DiskSpace> {
         DiskSpace::of(self.root.parent().unwrap_or(&self.root))

@@ -1,15 +1,21 @@
 //! Limits the requests with SQL that run at the same time. Each begins in the fast queue, and enters the slow one before it
-//! changes something or waits for a job. So slow statements keep no look-up waiting.
+//! changes something or waits for a job. So slow statements keep no look-up waiting. A request that waits for its client has no
+//! permit, but [a share](super::shares) of the memory.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use cortado_session::Allowance;
 use cortado_session::lock;
+use futures_util::future::OptionFuture;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::shares::{Share, Shares};
 use crate::answer::Refused;
 
 /// Fast requests. Each may have a thread, and takes a place for requests to the cluster.
@@ -21,7 +27,7 @@ const SLOW: Limits = Limits { per_client: 8, total: 24 };
 /// The same with those that wait.
 const SLOW_OR_WAITING: Limits = Limits { per_client: 64, total: 160 };
 /// Those of them whose bodies are large.
-const UPLOADS: Limits = Limits { per_client: 1, total: 1 };
+const UPLOADS: Limits = Limits { per_client: 1, total: 4 };
 /// Queries that compute over at most [`SMALL_BYTES`] of views and tables. They never wait for larger ones.
 const SMALL: Limits = Limits { per_client: 2, total: 4 };
 /// Queries that compute over more.
@@ -32,6 +38,9 @@ const MEMORY: usize = 16 << 20;
 /// How long a query over views may compute.
 const TIME: Duration = Duration::from_secs(60);
 
+/// Bytes that all names together may hold without a permit. One name gets at most 256 MiB.
+const HELD_BYTES: u64 = 320 << 20;
+
 /// The queues in which requests with SQL wait for their permits.
 pub(crate) struct Permits {
     fast: Queue,
@@ -40,6 +49,7 @@ pub(crate) struct Permits {
     uploads: Queue,
     small: Queue,
     large: Queue,
+    memory: Arc<Shares>,
 }
 
 /// How many permits a queue gives out.
@@ -56,7 +66,7 @@ struct Queue {
 }
 
 /// A place in a queue, until it is dropped.
-pub(crate) struct Permit {
+struct Permit {
     _permits: [OwnedSemaphorePermit; 2],
 }
 
@@ -67,13 +77,14 @@ pub(crate) struct RequestPermit {
     fast: Mutex<Option<Permit>>,
     /// Its place among those that are slow or wait, and among the slow ones.
     slow: tokio::sync::Mutex<[Option<Permit>; 2]>,
+    upload: Mutex<Option<Permit>>,
 }
 
 impl Default for Permits {
     fn default() -> Self {
         let [fast, slow, slow_or_waiting, uploads, small, large] =
             [FAST, SLOW, SLOW_OR_WAITING, UPLOADS, SMALL, LARGE].map(Queue::new);
-        Self { fast, slow, slow_or_waiting, uploads, small, large }
+        Self { fast, slow, slow_or_waiting, uploads, small, large, memory: Arc::default() }
     }
 }
 
@@ -87,8 +98,8 @@ impl Permits {
 
     /// A request of a client that has entered no queue yet.
     pub(crate) fn idle(self: &Arc<Self>, client: &str) -> RequestPermit {
-        let (fast, slow) = Default::default();
-        RequestPermit { permits: Arc::clone(self), client: client.to_owned(), fast, slow }
+        let (fast, slow, upload) = Default::default();
+        RequestPermit { permits: Arc::clone(self), client: client.to_owned(), fast, slow, upload }
     }
 }
 
@@ -100,7 +111,64 @@ impl RequestPermit {
 
     pub(crate) async fn end(&self) {
         lock(&self.fast).take();
+        self.end_upload();
         *self.slow.lock().await = [None, None];
+    }
+
+    /// Counts bytes that the request's name holds without a permit.
+    pub(crate) fn hold(&self, bytes: usize) -> Result<Share, Refused> {
+        self.permits.memory.take(&self.client, bytes as u64, HELD_BYTES).ok_or_else(|| {
+            let message = "the prepared statements, cursors and unread rows of your name have their share of this node's \
+                           memory, which is at most 256 MiB; close some, or use another node";
+            Refused::new(StatusCode::SERVICE_UNAVAILABLE, message)
+        })
+    }
+
+    /// Gives up all permits while the request waits for its client with so many bytes. The future takes them back.
+    ///
+    /// # Errors
+    /// If its name can't [hold](Self::hold) these bytes. It then keeps the permits.
+    pub(crate) fn pause(&self, bytes: usize) -> Result<impl Future<Output = ()> + Send, Refused> {
+        // Only a statement that runs keeps the lock.
+        let mut slow = self.slow.try_lock().map_err(|_| busy("statements"))?;
+        let share = (slow[0].is_some() || lock(&self.fast).is_some())
+            .then(|| self.hold(bytes))
+            .transpose()?;
+        let [fast, upload] = [&self.fast, &self.upload].map(|permit| lock(permit).take().is_some());
+        let had = slow.each_mut().map(|permit| permit.take().is_some());
+        Ok(async move {
+            if fast {
+                self.begin().await;
+            }
+            for (at, queue) in
+                [&self.permits.slow_or_waiting, &self.permits.slow].into_iter().enumerate()
+            {
+                if had[at] {
+                    let permit = queue.take(&self.client).await;
+                    self.slow.lock().await[at] = Some(permit);
+                }
+            }
+            if upload {
+                self.take_upload().await;
+            }
+            drop(share);
+        })
+    }
+
+    /// Waits for the client, and [pauses](Self::pause) meanwhile if it can.
+    pub(crate) async fn wait_for_client<T>(
+        &self,
+        bytes: usize,
+        client: impl Future<Output = T>,
+    ) -> T {
+        let mut client = pin!(client);
+        if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(client.as_mut().poll(cx))).await {
+            return outcome;
+        }
+        let paused = self.pause(bytes);
+        let outcome = client.await;
+        OptionFuture::from(paused.ok()).await;
+        outcome
     }
 
     /// Leaves the fast queue, and waits for a permit of the slow one.
@@ -127,10 +195,22 @@ impl RequestPermit {
         Ok(())
     }
 
-    /// Waits until the request may read a large body.
-    pub(crate) async fn upload(&self) -> Result<Permit, Refused> {
+    /// Waits until the request may work on a large body.
+    pub(crate) async fn upload(&self) -> Result<(), Refused> {
         self.enter_slow_queue().await?;
-        Ok(self.permits.uploads.take(&self.client).await)
+        if lock(&self.upload).is_none() {
+            self.take_upload().await;
+        }
+        Ok(())
+    }
+
+    async fn take_upload(&self) {
+        let permit = self.permits.uploads.take(&self.client).await;
+        *lock(&self.upload) = Some(permit);
+    }
+
+    pub(crate) fn end_upload(&self) {
+        lock(&self.upload).take();
     }
 
     /// Waits until the request may compute over so many bytes of views.
@@ -200,5 +280,20 @@ mod tests {
         let refused = permits.take("ci").await.unwrap().enter_slow_queue().await.unwrap_err();
         assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
         permits.take("other").await.unwrap().enter_slow_queue().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_request_that_waits_for_its_client_has_a_share_in_place_of_its_permits() {
+        let permits = Arc::new(Permits::default());
+        let [first, second] =
+            [permits.take("ci").await.unwrap(), permits.take("ci").await.unwrap()];
+        first.upload().await.unwrap();
+        assert!(first.pause(257 << 20).is_err() && second.upload().now_or_never().is_none());
+        let mut resumed = pin!(first.pause(200 << 20).unwrap());
+        second.upload().await.unwrap();
+        assert!(second.hold(57 << 20).is_err() && (&mut resumed).now_or_never().is_none());
+        second.end().await;
+        resumed.await;
+        assert!(second.hold(256 << 20).is_ok() && second.upload().now_or_never().is_none());
     }
 }

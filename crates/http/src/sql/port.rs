@@ -1,6 +1,5 @@
 //! Carries the jobs of a session to this node, with the rights of the caller.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,11 +14,14 @@ use cortado_sdk::Error;
 use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
 use cortado_session::inside::{Inside, STATUS_WAIT};
-use cortado_session::{Allowance, Observer, Options, Port, Reply, Requests, Session, lock};
+use cortado_session::{
+    Allowance, FileCharge, Observer, Options, Port, Reply, Requests, Session, lock,
+};
 use tempfile::TempDir;
 
 use super::abandoned;
 use super::failure::SqlProblem;
+use super::files::TemporaryFiles;
 use super::permits::RequestPermit;
 use crate::answer::Refused;
 use crate::datasets::queried::{Hold, Queried};
@@ -37,6 +39,7 @@ struct SessionPort {
     datasets: Arc<Datasets>,
     queried: Arc<Queried>,
     permit: Arc<RequestPermit>,
+    files: Arc<TemporaryFiles>,
     /// The folder for temporary files.
     folder: PathBuf,
     /// The datasets of the last job that reads files, and the note about that job.
@@ -59,6 +62,7 @@ pub(crate) fn session_of(
         datasets,
         queried: Arc::clone(&queried),
         permit: Arc::clone(permit),
+        files: Arc::clone(&site.files),
         folder,
         hold: Mutex::default(),
     };
@@ -143,7 +147,7 @@ impl Port for SessionPort {
         Box::pin(async move { Ok(Some(self.permit.allowance(bytes).await)) })
     }
 
-    fn check_room(&self, bytes: u64) -> io::Result<()> {
-        self.datasets.check_space(bytes, 0).map_err(|_| io::ErrorKind::StorageFull.into())
+    fn charge_file(&self) -> Result<Option<Box<dyn FileCharge>>, Error> {
+        self.files.charge(&self.inside.caller().name, &self.datasets).map(Some)
     }
 }

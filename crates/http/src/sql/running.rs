@@ -60,14 +60,14 @@ impl Running {
             let written = outcome.write(self.format, most, &mut body).map_err(SqlProblem::from);
             return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
         }
-        // A slow reader keeps the permit. If the slow queue is full, it stays in the fast one.
+        self.permit.end_upload();
+        // If the slow queue is full, it stays in the fast one.
         let _ = self.permit.enter_slow_queue().await;
-        let (pipe, body) = Pipe::open();
+        let (pipe, body) = Pipe::open(self.permit);
         if self.respond.send((head, body).into_response()).is_ok() {
-            let (permit, span) = (self.permit, tracing::Span::current());
+            let span = tracing::Span::current();
             tokio::task::spawn_blocking(move || {
-                span.in_scope(|| write_rows(outcome, self.format, most, pipe));
-                drop(permit);
+                span.in_scope(|| write_rows(outcome, self.format, most, pipe))
             });
         }
     }

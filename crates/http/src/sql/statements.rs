@@ -17,7 +17,7 @@ use tracing::Instrument;
 use super::failure::SqlProblem;
 use super::format::Format;
 use super::outcome::SqlResult;
-use super::permits::{Permit, RequestPermit};
+use super::permits::RequestPermit;
 use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
@@ -64,11 +64,9 @@ pub(crate) async fn sql(
     mut body: Body,
 ) -> Result<Response, Refused> {
     let began = Instant::now();
-    let received = async {
-        let permit = Arc::new(site.permits.take(&caller.name).await?);
-        Ok::<_, Refused>((read(&permit, &caller, &headers, &mut body).await?, permit))
-    };
-    let ((text, upload), permit) = received.await.inspect_err(|_| body::drop_meanwhile(body))?;
+    let received = read(&site, &caller, &headers, &mut body).await;
+    let (text, permit) = received.inspect_err(|_| body::drop_meanwhile(body))?;
+    let permit = Arc::new(permit);
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
     let format = Format::accepted(&headers)?;
     if choices.max_rows.is_some() && format != Format::Json {
@@ -84,42 +82,49 @@ pub(crate) async fn sql(
     let site = Arc::clone(&site);
     let running =
         Running { site, caller, choices, format, idempotency_key, permit, began, respond };
-    let answering = async move {
-        running.answer(&sql, options).await;
-        drop(upload);
-    };
+    let answering = async move { running.answer(&sql, options).await };
     drop(threads::scheduler()?.spawn(answering.in_current_span()));
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
         biased;
         is_revoked = revoked => Err(match is_revoked {
-            true => Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked"),
+            true => Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked, or has expired"),
             false => stops(),
         }),
         response = response => response.map_err(|_| stops()),
     }
 }
 
-/// Reads a body. Only rows make it long, and one such body is in memory at a time.
+/// Reads a body, and takes the permit of its request. Only rows make a body long.
 async fn read(
-    permit: &RequestPermit,
+    site: &Site,
     caller: &Caller,
     headers: &HeaderMap,
     body: &mut Body,
-) -> Result<(BytesMut, Option<Permit>), Refused> {
+) -> Result<(BytesMut, RequestPermit), Refused> {
     let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
-    let (mut text, fits) = (BytesMut::new(), body::declared_len(headers) <= most);
-    if fits && body::read_on(body, &mut text, BRIEF_BYTES, BODY_TIME).await? {
-        return Ok((text, None));
+    let (mut text, declared) = (BytesMut::new(), body::declared_len(headers));
+    if declared > most {
+        return Err(too_long());
+    }
+    let is_brief = body::read_on(body, &mut text, BRIEF_BYTES, BODY_TIME).await?;
+    let permit = site.permits.take(&caller.name).await?;
+    if is_brief {
+        return Ok((text, permit));
     }
     permit.enter_slow_queue().await?;
-    if fits && body::read_on(body, &mut text, BODY_BYTES, BODY_TIME).await? {
-        return Ok((text, None));
+    if permit
+        .wait_for_client(BODY_BYTES, body::read_on(body, &mut text, BODY_BYTES, BODY_TIME))
+        .await?
+    {
+        return Ok((text, permit));
     }
-    if fits && most > BODY_BYTES {
-        let permit = permit.upload().await?;
-        if body::read_on(body, &mut text, most, BODY_TIME).await? {
-            return Ok((text, Some(permit)));
+    if most > BODY_BYTES {
+        permit.upload().await?;
+        let expected = if declared > 0 { declared } else { most };
+        if permit.wait_for_client(expected, body::read_on(body, &mut text, most, BODY_TIME)).await?
+        {
+            return Ok((text, permit));
         }
     }
     Err(too_long())

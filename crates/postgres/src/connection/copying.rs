@@ -16,6 +16,9 @@ use crate::failure::Failure;
 use crate::values::Codec;
 use crate::wire::{HEAD_BYTES, IDLE_TIME, PIECE_BYTES};
 
+/// About the bytes of the rows that a `COPY` has not written to its file.
+const UNWRITTEN_BYTES: usize = 2 << 20;
+
 /// The rows that have come, all checked against their columns.
 struct Received<'o> {
     reader: Reader<'o>,
@@ -80,6 +83,7 @@ impl Connection {
         let (width, is_binary) = (columns.len(), options.format == CopyFormat::Binary);
         let (reader, columns) = (Reader::new(options), with_codecs(columns, is_binary));
         let mut received = Received { reader, columns, rows, count: 0, is_binary };
+        self.wire.hold_beside(UNWRITTEN_BYTES);
         let formats = vec![is_binary.into(); width];
         self.wire.send(&CopyInResponse::new(is_binary.into(), width as i16, formats))?;
         self.wire.flush().await?;

@@ -3,6 +3,7 @@
 use cortado_engine::sql::{Query, SqlState, Statement};
 use cortado_session::{Answer, Rows, RowsReader};
 
+use super::extended::bytes_of;
 use super::{Connection, Portal};
 use crate::failure::Failure;
 use crate::values::Codec;
@@ -11,10 +12,11 @@ impl Connection {
     /// Keeps the rows of a query under a name.
     pub(super) fn declare(&mut self, name: &str, query: &Query, rows: Rows) -> Result<(), Failure> {
         self.check_new_portal(name)?;
+        let script = self.script(&query.text)?;
         let portal = Portal {
-            script: self.script(&query.text)?,
+            room: self.room_of_portal(name, bytes_of(&script, &rows.columns))?,
+            script,
             parameters: Vec::new(),
-            bytes: query.text.len(),
             codecs: rows.columns.iter().map(|(_, ty)| Codec::new(*ty, false)).collect(),
             columns: rows.columns.clone(),
             rows: Some(rows.into_reader()?),
@@ -33,6 +35,7 @@ impl Connection {
             let text = |value| String::from_utf8_lossy(value).into_owned();
             fetched.push(&Vec::from_iter(row.fields().map(|value| value.map(text))))?;
         }
+        left.shrink();
         let mut rows = fetched.finish()?;
         rows.columns = columns;
         Ok(rows)
@@ -44,6 +47,7 @@ impl Connection {
         while skipped < most && left.next_row()?.is_some() {
             skipped += 1;
         }
+        left.shrink();
         Ok(skipped)
     }
 

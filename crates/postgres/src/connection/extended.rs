@@ -14,7 +14,7 @@ use pgwire::messages::extendedquery::{
 use pgwire::messages::response::EmptyQueryResponse;
 
 use super::running::stands_alone;
-use super::{Columns, Connection, Portal, Prepared};
+use super::{Columns, Connection, Portal, Prepared, Room};
 use crate::failure::Failure;
 use crate::values::{Codec, carrier, declared};
 use crate::wire::MESSAGE_TIME;
@@ -25,6 +25,10 @@ const STATEMENTS: usize = 1_000;
 const PORTALS: usize = 16;
 /// Beyond so many bytes of either, there is room only for the one without a name.
 const KEPT_BYTES: usize = 8 << 20;
+/// Up to so many bytes, those without a name count against no share. So a name that has its share can still send queries.
+const FREE_BYTES: usize = 16 << 10;
+/// Most bytes of the rows that a portal has in memory.
+const ROWS_BYTES: usize = 256 << 10;
 
 fn check_room(
     name: &str,
@@ -64,10 +68,11 @@ fn codecs(
     Ok(types.enumerate().map(|(at, ty)| Codec::new(ty, is_binary(at))).collect())
 }
 
-impl Prepared {
-    fn bytes(&self) -> usize {
-        self.script.text().len() + size_of_val(&*self.parameters)
-    }
+/// About the memory of a statement with these columns.
+pub(super) fn bytes_of(script: &Script, columns: &[(String, Type)]) -> usize {
+    script.text().len()
+        + size_of_val(columns)
+        + columns.iter().map(|(name, _)| name.len()).sum::<usize>()
 }
 
 impl Portal {
@@ -87,12 +92,23 @@ impl Connection {
         self.portals.get_mut(name).ok_or_else(|| no_portal(name))
     }
 
+    /// Counts the bytes of a prepared statement or a portal, and so many more, against the caller's share.
+    fn room(&self, name: &str, bytes: usize, more: usize) -> Result<Room, Failure> {
+        let counts = !name.is_empty() || bytes > FREE_BYTES;
+        // A statement has its text twice: as it came, and in pieces.
+        Ok(Room { bytes, _held: counts.then(|| self.host.hold(2 * bytes + more)).transpose()? })
+    }
+
+    pub(super) fn room_of_portal(&self, name: &str, bytes: usize) -> Result<Room, Failure> {
+        self.room(name, bytes, ROWS_BYTES)
+    }
+
     pub(super) fn check_new_portal(&self, name: &str) -> Result<(), Failure> {
         if !name.is_empty() && self.portals.contains_key(name) {
             let message = format!("the cursor or portal '{name}' exists");
             return Err(Failure::new(SqlState::DUPLICATE_PORTAL, message));
         }
-        let sizes = self.portals.values().map(|portal| portal.bytes);
+        let sizes = self.portals.values().map(|portal| portal.room.bytes);
         check_room(name, sizes, PORTALS, "cursors and portals")
     }
 
@@ -130,7 +146,7 @@ impl Connection {
             let message = format!("the prepared statement '{name}' exists");
             return Err(Failure::new(SqlState::DUPLICATE_STATEMENT, message));
         }
-        let sizes = self.prepared.values().map(|prepared| prepared.bytes());
+        let sizes = self.prepared.values().map(|prepared| prepared.room.bytes);
         check_room(&name, sizes, STATEMENTS, "prepared statements")?;
         let (script, count) = (self.script(&query)?, parameters_in(&query).max(ids.len()));
         if script.statements().len() > 1 || count > u16::MAX.into() {
@@ -152,9 +168,12 @@ impl Connection {
             let inferred = inferred.copied().unwrap_or(Type::Text);
             types[at].map_or((inferred, carrier(inferred).2), |ty| (ty, ids[at]))
         };
-        let parameters = (0..count).map(parameter).collect();
+        let parameters = Vec::from_iter((0..count).map(parameter));
         let columns = described.map(|described| described.columns);
-        self.prepared.insert(name, Arc::new(Prepared { script, parameters, columns }));
+        let bytes =
+            bytes_of(&script, columns.as_deref().unwrap_or_default()) + size_of_val(&*parameters);
+        let room = self.room(&name, bytes, 0)?;
+        self.prepared.insert(name, Arc::new(Prepared { script, parameters, columns, room }));
         self.wire.send(&ParseComplete::new())
     }
 
@@ -184,10 +203,9 @@ impl Connection {
             }
         };
         let codecs = codecs(columns.iter().map(|(_, ty)| *ty), &bind.result_column_format_codes)?;
-        let bytes = script.text().len()
-            + bind.parameters.iter().flatten().map(|value| value.len()).sum::<usize>();
-        self.portals
-            .insert(name, Portal { script, parameters, bytes, columns, codecs, rows: None });
+        let values: usize = bind.parameters.iter().flatten().map(|value| value.len()).sum();
+        let room = self.room_of_portal(&name, bytes_of(&script, &columns) + values)?;
+        self.portals.insert(name, Portal { script, parameters, room, columns, codecs, rows: None });
         self.wire.send(&BindComplete::new())
     }
 
@@ -235,6 +253,7 @@ impl Connection {
         };
         let most = if execute.max_rows > 0 { execute.max_rows as u64 } else { u64::MAX };
         self.send_rows(statement, &mut rows, &portal.codecs, most).await?;
+        rows.shrink();
         self.portals.insert(name, Portal { rows: Some(rows), ..portal });
         Ok(())
     }

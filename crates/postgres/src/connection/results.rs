@@ -14,6 +14,9 @@ use crate::failure::{Failure, terminable};
 use crate::values::{Codec, carrier};
 use crate::wire::PIECE_BYTES;
 
+const ZERO_BYTE: &str = "a text has a zero byte, at which some clients would cut it, so it is shown as \u{2400}; results in binary, \
+                         COPY and HTTP have the byte itself";
+
 impl Connection {
     /// Columns without a codec are announced as texts.
     pub(super) fn describe_rows(
@@ -43,6 +46,7 @@ impl Connection {
         let (zone, mut bytes) = (self.session.variables().zone(), Vec::new());
         // A change outside of a transaction is committed before its rows are sent.
         let may_cancel = !statement.is_change() || self.session.is_in_transaction();
+        let mut has_warned = false;
         for sent in 0..most {
             let Some(row) = rows.next_row()? else {
                 return self.wire.send(&CommandComplete::new(tags::with_rows(statement, sent)));
@@ -50,7 +54,12 @@ impl Connection {
             bytes.clear();
             bytes.extend((codecs.len() as i16).to_be_bytes());
             for (at, codec) in codecs.iter().enumerate() {
+                let start = bytes.len();
                 codec.write_field(row.value(at), &zone, &mut bytes)?;
+                if codec.shows_zeros(start, &mut bytes) && !std::mem::replace(&mut has_warned, true)
+                {
+                    self.notice(true, ZERO_BYTE)?;
+                }
             }
             self.wire.send_row(MESSAGE_TYPE_BYTE_DATA_ROW, &bytes)?;
             self.flush_if_full(may_cancel).await?;

@@ -174,7 +174,7 @@ impl Connection {
         answer.map_err(|error| Failure::of(error, script.text()))
     }
 
-    fn notice(&mut self, is_warning: bool, text: &str) -> Result<(), Failure> {
+    pub(super) fn notice(&mut self, is_warning: bool, text: &str) -> Result<(), Failure> {
         let (severity, code) =
             match (self.session.variables().get("client_min_messages"), is_warning) {
                 ("error", _) | ("warning", false) => return Ok(()),

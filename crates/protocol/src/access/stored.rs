@@ -1,11 +1,11 @@
-//! The list as nodes store and send it. The streams of a publisher and the keys of SCRAM are a part of the role here,
+//! The list as nodes store and send it. The streams of a publisher, the keys of SCRAM and an expiry are a part of the role here,
 //! so a list without them has the bytes that every release reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Scopes, ScramKeys};
+use super::{Expiries, Scopes, ScramKeys};
 use crate::role;
 
 #[derive(Serialize, Deserialize)]
@@ -31,12 +31,16 @@ enum Role {
     Admin,
     Publisher(Vec<String>),
     WithScram(role::Role, ScramKeys),
+    Expiring(role::Role, Option<Vec<String>>, Option<ScramKeys>, u64),
 }
 
 impl From<super::Access> for Access {
-    fn from(super::Access { tokens, mut scopes, scram, revoked }: super::Access) -> Self {
+    fn from(super::Access { tokens, mut scopes, scram, expiries, revoked }: super::Access) -> Self {
         let stored = |(key, super::Token { id, hash, name, role, made_ms })| {
             let role = match (role, scram.get(&key)) {
+                (role, keys) if expiries.contains_key(&key) => {
+                    Role::Expiring(role, scopes.remove(&key), keys.copied(), expiries[&key])
+                }
                 (role, Some(keys)) => Role::WithScram(role, *keys),
                 (role::Role::Client, None) => Role::Client,
                 (role::Role::Reader, None) => Role::Reader,
@@ -53,7 +57,8 @@ impl From<super::Access> for Access {
 
 impl From<Access> for super::Access {
     fn from(Access { tokens, revoked }: Access) -> Self {
-        let (mut scopes, mut scram) = (Scopes::new(), BTreeMap::new());
+        let (mut scopes, mut scram, mut expiries) =
+            (Scopes::new(), BTreeMap::new(), Expiries::new());
         let token = |(key, Token { id, hash, name, role, made_ms })| {
             let role = match role {
                 Role::Client => role::Role::Client,
@@ -61,6 +66,12 @@ impl From<Access> for super::Access {
                 Role::Admin => role::Role::Admin,
                 Role::WithScram(role, keys) => {
                     scram.insert(key, keys);
+                    role
+                }
+                Role::Expiring(role, streams, keys, unix_ms) => {
+                    scopes.extend(streams.map(|streams| (key, streams)));
+                    scram.extend(keys.map(|keys| (key, keys)));
+                    expiries.insert(key, unix_ms);
                     role
                 }
                 Role::Publisher(streams) => {
@@ -71,6 +82,6 @@ impl From<Access> for super::Access {
             (key, super::Token { id, hash, name, role, made_ms })
         };
         let tokens = tokens.into_iter().map(token).collect();
-        Self { tokens, scopes, scram, revoked }
+        Self { tokens, scopes, scram, expiries, revoked }
     }
 }

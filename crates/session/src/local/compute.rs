@@ -9,10 +9,11 @@ use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_sdk::Error;
 
+use super::scratch::TemporaryFiles;
 use crate::lock::lock;
 
 /// A batch that was mapped, and its length in bytes.
-type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
+type Made = (BatchHeader, Result<Mapped, Error>, u64);
 
 /// Adds all batches of a job's files. `added` gets the length of each.
 ///
@@ -20,9 +21,8 @@ type Made = (BatchHeader, Result<Mapped, FinalError>, u64);
 /// If the files can't be read or computed, or the first error of `added`.
 pub(super) fn add_files(
     computed: &mut Recompute,
-    root: &Path,
-    spec: &JobSpec,
-    plan: &Plan,
+    (root, spec, plan): (&Path, &JobSpec, &Plan),
+    scratch: &TemporaryFiles,
     mut added: impl FnMut(u64) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -34,8 +34,13 @@ pub(super) fn add_files(
         let reader = Mutex::new(TableReader::new(root, spec.job, index, schema, table));
         let map = |Batch { header, payload, .. }| -> Made {
             let layout = &layouts[header.file as usize];
-            let mapped = map_batch(plan, Recompute::SLOTS, layout, &header, &payload);
-            (header, mapped.map_err(FinalError::from), payload.len() as u64)
+            let mapped =
+                scratch.watched(|| map_batch(plan, Recompute::SLOTS, layout, &header, &payload));
+            (
+                header,
+                mapped.and_then(|mapped| mapped.map_err(|why| failed(why.into()))),
+                payload.len() as u64,
+            )
         };
         let next = || {
             let batch = lock(&reader).next_batch();
@@ -58,7 +63,7 @@ pub(super) fn add_files(
             }
             made.into_iter().try_for_each(|made| {
                 let (header, mapped, bytes) = made?;
-                mapped.and_then(|mapped| computed.add_mapped(&header, mapped)).map_err(failed)?;
+                computed.add_mapped(&header, mapped?).map_err(failed)?;
                 added(bytes)
             })
         })?;

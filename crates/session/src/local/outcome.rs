@@ -26,10 +26,10 @@ pub(super) fn done(
 
 /// The content of a result file. If it is long, it goes to the folder of the scratch files.
 fn csv_of(report: &Report, scratch: &TemporaryFiles) -> Result<Csv, Error> {
-    let mut file = CsvWriter::new(&scratch.folder, report.content.len())?;
+    let mut file = CsvWriter::new(&scratch.folder, report.content.len(), scratch.port.as_deref())?;
     for block in report.content.blocks() {
         let bytes = block.read().map_err(|error| failed(error.into()))?;
-        file.write(&bytes, || scratch.check_room(bytes.len()))?;
+        file.write(&bytes)?;
     }
     Ok(file.finish())
 }

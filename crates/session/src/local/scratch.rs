@@ -4,28 +4,33 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cortado_engine::sql::Diagnostic;
-use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool};
+use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool, steps};
 use cortado_sdk::Error;
 use tokio::time::Instant;
 
+use crate::lock::lock;
 use crate::port::Port;
-use crate::temporary;
+use crate::temporary::Charge;
 
 /// A brief job is given up once it has made so many chunks and has taken so long. The time alone may be that of others.
 const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
+/// It is also given up before so many steps at once: a long value may take much memory, and many brief jobs run at a time.
+const BRIEF_STEPS: usize = 384 << 10;
 
 /// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
 #[derive(Clone)]
 pub(crate) struct TemporaryFiles {
     pub(super) folder: PathBuf,
-    /// Says whether the folder has room.
-    port: Option<Arc<dyn Port>>,
+    /// The files count against its share.
+    pub(super) port: Option<Arc<dyn Port>>,
     is_given_up: Arc<AtomicBool>,
+    /// Why the share has taken no more.
+    refusal: Arc<Mutex<Option<Error>>>,
     /// The start of a job that has to be brief, and the chunks that it has made.
     brief: Option<Arc<(Instant, AtomicU32)>>,
 }
@@ -41,7 +46,8 @@ impl Drop for GiveUp {
 
 impl TemporaryFiles {
     pub(crate) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
-        Self { folder: folder.to_owned(), port, is_given_up: Arc::default(), brief: None }
+        let (is_given_up, refusal, brief) = Default::default();
+        Self { folder: folder.to_owned(), port, is_given_up, refusal, brief }
     }
 
     /// Gives the job up if it needs a file, or takes long.
@@ -51,24 +57,43 @@ impl TemporaryFiles {
 
     /// Moves a block to the file of a spool.
     pub(crate) fn evict(&self, spool: &Spool, block: &Block) -> Result<(), Error> {
-        self.check_room(block.len()).map_err(temporary::failed(&self.folder))?;
-        spool.evict(self, block).map_err(|error| Error::ended(error.to_string()))
+        let failed = |error: ScratchError| {
+            lock(&self.refusal).take().unwrap_or_else(|| Error::ended(error.0))
+        };
+        spool.evict(self, block).map_err(failed)
+    }
+
+    /// Does some work whose kernels end soon after the job is given up.
+    pub(crate) fn watched<T>(&self, work: impl FnOnce() -> T) -> Result<T, Error> {
+        let files = self.clone();
+        let goes_on = move |steps| {
+            if files.brief.is_some() && steps > BRIEF_STEPS {
+                files.give_up();
+            }
+            files.between().is_ok()
+        };
+        steps::watched(goes_on, work).map_err(|_| cancelled())
     }
 
     fn give_up(&self) {
         self.is_given_up.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn check_room(&self, bytes: usize) -> io::Result<()> {
-        self.port.as_ref().map_or(Ok(()), |port| port.check_room(bytes as u64))
+    fn charged<T>(&self, outcome: Result<T, Error>) -> Result<T, ScratchError> {
+        outcome.map_err(|error| {
+            let why = match &error {
+                // The path is the node's own.
+                Error::Io { source, .. } => no_folder(source),
+                other => ScratchError(other.to_string()),
+            };
+            *lock(&self.refusal) = Some(error);
+            why
+        })
     }
 
     /// Fails once the job is given up.
     pub(super) fn check_wanted(&self) -> Result<(), Error> {
-        match self.is_given_up() {
-            true => Err(Error::Ended(Diagnostic::cancelled("the query was cancelled"))),
-            false => Ok(()),
-        }
+        if self.is_given_up() { Err(cancelled()) } else { Ok(()) }
     }
 
     pub(super) fn is_given_up(&self) -> bool {
@@ -79,13 +104,19 @@ impl TemporaryFiles {
         if self.is_given_up() {
             return Err(ScratchError("the job was cancelled".to_owned()));
         }
-        work().map_err(|error| {
-            ScratchError(format!(
-                "the query does not fit the memory, and can't use the temporary folder: {error}; run `cortado sql` \
-                 with TMPDIR set to a folder with room"
-            ))
-        })
+        work().map_err(|error| no_folder(&error))
     }
+}
+
+fn cancelled() -> Error {
+    Error::Ended(Diagnostic::cancelled("the query was cancelled"))
+}
+
+fn no_folder(error: &io::Error) -> ScratchError {
+    ScratchError(format!(
+        "the query does not fit the memory, and can't use the temporary folder: {error}; run `cortado sql` \
+         with TMPDIR set to a folder with room"
+    ))
 }
 
 impl Scratch for TemporaryFiles {
@@ -105,6 +136,7 @@ impl Scratch for TemporaryFiles {
         }
         Ok(Arc::new(TemporaryFile {
             file: self.attempt(|| tempfile::tempfile_in(&self.folder))?,
+            charge: self.charged(Charge::of(self.port.as_deref()))?,
             files: self.clone(),
         }))
     }
@@ -112,15 +144,14 @@ impl Scratch for TemporaryFiles {
 
 struct TemporaryFile {
     file: File,
+    charge: Charge,
     files: TemporaryFiles,
 }
 
 impl ScratchFile for TemporaryFile {
     fn write(&self, at: u64, bytes: &[u8]) -> Result<(), ScratchError> {
-        self.files.attempt(|| {
-            self.files.check_room(bytes.len())?;
-            self.file.write_all_at(bytes, at)
-        })
+        self.files.charged(self.charge.grow(bytes.len() as u64))?;
+        self.files.attempt(|| self.file.write_all_at(bytes, at))
     }
 
     fn read(&self, at: u64, into: &mut [u8]) -> Result<(), ScratchError> {

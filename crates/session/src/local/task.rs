@@ -63,7 +63,7 @@ impl Task {
         is_small.then(|| done(outcome, &scratch)).transpose()
     }
 
-    /// Computes it on a thread that may block. Dropping the future ends the work at its next chunk.
+    /// Computes it on a thread that may block. Dropping the future soon ends the work.
     pub(crate) async fn run(self, port: Arc<dyn Port>, options: &Options) -> Result<Done, Error> {
         let allowance = port.allowance(self.bytes()).await?;
         let memory = allowance.as_ref().map_or(options.memory, |allowance| allowance.memory);
@@ -108,6 +108,6 @@ impl Task {
                 computed.add_page(view, page).map_err(failed)?;
             }
         }
-        computed.run(self.durability).map_err(failed)
+        scratch.watched(|| computed.run(self.durability))?.map_err(failed)
     }
 }

@@ -9,6 +9,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
+use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 use cortado_stream::{hidden_columns, implied_columns};
 
@@ -19,7 +20,7 @@ use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
 use crate::system::{Layout, Packed};
 use crate::tables::Table;
 use crate::views::named::OpenView;
-use crate::{StatementContext, Transaction, local};
+use crate::{Kind, StatementContext, Transaction, local};
 
 impl Planner {
     /// Adds what has a name to the sources. Returns whether there is such a thing.
@@ -230,6 +231,10 @@ async fn add_member(
     };
     let (key, full_name) = (at.to_string(), listed.full_name());
     let member = snapshot.find(&txn.me(), at)?;
+    // The events of a stream are no more open in a snapshot than now.
+    if let Some(port) = txn.port().filter(|_| member.kind == Kind::Stream) {
+        port.caller().may(Right::Submit)?;
+    }
     if let Some(why) = &member.failure {
         return Err(Error::Ended(why.clone().reworded(|why| {
             format!("the snapshot '{}' lacks the view '{}': {why}", listed.name, member.name)

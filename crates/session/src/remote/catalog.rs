@@ -408,7 +408,7 @@ pub(crate) fn refusal(verdict: Verdict) -> Error {
         }
         Verdict::Full => Error::coded(
             SqlState::LIMIT,
-            "the catalog is full; drop tables, views or snapshots, or merge the parts of tables with VACUUM",
+            "the catalog is full, or you have your share of it: four times the room that is left; drop tables, views or snapshots, or merge the parts of tables with VACUUM",
         ),
         Verdict::Unknown => unknown_outcome("the answer to a commit was lost"),
     }

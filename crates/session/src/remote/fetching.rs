@@ -26,14 +26,13 @@ pub(super) async fn fetch(
         return Err(mismatch());
     };
     let [report, _receipt] = &files[..] else { return Err(mismatch()) };
-    let mut file = CsvWriter::new(folder, report.bytes)?;
+    let mut file = CsvWriter::new(folder, report.bytes, Some(&**port))?;
     let (mut left, mut receipt, mut hasher) = (report.bytes, Vec::new(), ContentHasher::new());
     let mut chunks = Chunks::new(Arc::<dyn Port>::clone(port), job, *chunks);
     while let Some(bytes) = chunks.next().await? {
         hasher.write(&bytes);
         let (rows, rest) = bytes.split_at(left.min(bytes.len() as u64) as usize);
-        // Other sessions may fill the same disk meanwhile.
-        file.write(rows, || port.check_room(left))?;
+        file.write(rows)?;
         receipt.extend_from_slice(rest);
         left -= rows.len() as u64;
     }

@@ -57,8 +57,8 @@ impl Run<'_> {
         let Some(Made::Rows(rows)) = self.run_brief(work, &mut brief, None).await? else {
             return Ok(None);
         };
-        let check_room = |bytes| self.txn.port().map_or(Ok(()), |port| port.check_room(bytes));
-        Rows::of_typed(brief.plan.columns.clone(), rows, (self.cx.folder(), check_room)).map(Some)
+        let (columns, port) = (brief.plan.columns.clone(), self.txn.port());
+        Rows::of_typed(columns, rows, (self.cx.folder(), port.as_deref())).map(Some)
     }
 
     /// New parts, whose blocks the transaction gets. It depends on the keys that are `searched` in a table.
@@ -110,12 +110,11 @@ impl Run<'_> {
                 fetched.get(&(part, number)).cloned().or_else(|| self.txn.open_block(part, number))
             };
             let scratch = TemporaryFiles::new("".as_ref(), None).brief();
-            let made = plan.run(
-                work,
-                &Inputs { parameters, tables: &tables, block: &block, pages: &pages },
-                &mut keys,
-                &Space::new(BRIEF_MEMORY, &scratch),
-            );
+            let made = scratch.watched(|| {
+                let inputs = Inputs { parameters, tables: &tables, block: &block, pages: &pages };
+                plan.run(work, &inputs, &mut keys, &Space::new(BRIEF_MEMORY, &scratch))
+            });
+            let made = made.unwrap_or(Err(Halt::Declined));
             let wanted = match made {
                 Ok(Made::Parts(_, blocks)) if !can_be_stored(&blocks) => return Ok(None),
                 Ok(made) => break Ok(Some(made)),

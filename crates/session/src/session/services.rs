@@ -103,7 +103,7 @@ impl Session {
     /// # Errors
     /// If no temporary file can be made.
     pub fn new_rows(&self, width: usize) -> Result<RowsWriter, Error> {
-        RowsWriter::new(&self.env.options.temporary, width, self.txn.port())
+        RowsWriter::new(&self.env.options.temporary, width, self.txn.port().as_deref())
     }
 
     /// The columns that a `COPY … FROM STDIN` carries, and the writer for its rows.

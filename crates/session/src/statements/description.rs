@@ -60,7 +60,7 @@ pub(crate) async fn input_writer(
     }
     let times = time_readers(run.txn, &insert.name, columns).await?;
     Ok(InputWriter::of_events(
-        RowsWriter::new(run.cx.folder(), columns.len(), run.txn.port())?,
+        RowsWriter::new(run.cx.folder(), columns.len(), run.txn.port().as_deref())?,
         times,
     ))
 }

@@ -51,7 +51,9 @@ fn plan(queries: &str) -> Arc<BoundPlan> {
 
 fn map_rows(plan: &Arc<BoundPlan>, number: u64, rows: String, tape: &Tape) -> Mapped {
     let header = BatchHeader { number, ..FIRST_BATCH };
-    let task = Task::Map { plan: Arc::clone(plan), header, payload: rows.into() };
+    let wanted = Arc::new(());
+    let (payload, demand) = (rows.into(), Arc::downgrade(&wanted));
+    let task = Task::Map { plan: Arc::clone(plan), header, payload, demand };
     match execute(task, tape) {
         TaskOutput::Mapped(mapped) => mapped.unwrap(),
         other => panic!("{other:?}"),
