@@ -74,6 +74,7 @@ impl Postgres {
 
     fn start_up(address: SocketAddr, user: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the node listens");
+        socket.set_nodelay(true).expect("the socket is open");
         socket.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");
         let mut this = Self { socket, settings: BTreeMap::new(), is_binary: false };
         let startup = format!("user\0{user}\0database\0cortado\0\0");
@@ -93,8 +94,32 @@ impl Postgres {
 
     /// The same, with the input of a `COPY FROM STDIN`.
     pub fn copy(&mut self, text: &str, input: &str) -> PostgresAnswer {
-        self.send("Q", &[text.as_bytes(), b"\0"]);
+        self.begin(text);
         self.answer(input)
+    }
+
+    /// Sends a simple query, and reads nothing.
+    pub fn begin(&mut self, text: &str) {
+        self.send("Q", &[text.as_bytes(), b"\0"]);
+    }
+
+    /// Reads the messages up to the first one of a kind.
+    pub fn skip_to(&mut self, kind: u8) {
+        while self.receive().0 != kind {}
+    }
+
+    /// Sends the input of a `COPY FROM STDIN` that the node has asked for.
+    pub fn end_copy(&mut self, input: &str) -> PostgresAnswer {
+        self.send("d", &[input.as_bytes()]);
+        self.send("c", &[]);
+        self.answer("")
+    }
+
+    /// Prepares a statement under a name.
+    pub fn prepare(&mut self, name: &str, text: &str) -> PostgresAnswer {
+        self.send("P", &[name.as_bytes(), b"\0", text.as_bytes(), &[0; 3]]);
+        self.send("S", &[]);
+        self.answer("")
     }
 
     /// Runs a statement by the extended protocol, with parameters that have no types.
@@ -133,7 +158,8 @@ impl Postgres {
         Ok(text_of(&body))
     }
 
-    fn answer(&mut self, input: &str) -> PostgresAnswer {
+    /// Reads the rest of an answer, and gives a `COPY FROM STDIN` this input.
+    pub fn answer(&mut self, input: &str) -> PostgresAnswer {
         let mut answer = PostgresAnswer::default();
         loop {
             match self.receive() {

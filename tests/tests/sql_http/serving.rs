@@ -77,7 +77,15 @@ fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id(cluster: Clu
         assert_eq!(cluster.status(job)["state"], "done");
         for node in ["node-1", "node-2", "node-3"] {
             assert_eq!(
-                cluster.http(node).get(&format!("/api/v1/jobs/{job}/results/result.csv")).body,
+                cluster
+                    .http(node)
+                    .send(
+                        "GET",
+                        &format!("/api/v1/jobs/{job}/results/result.csv"),
+                        &[("Authorization", &admin.token)],
+                        b""
+                    )
+                    .body,
                 csv
             );
         }
