@@ -74,7 +74,7 @@ impl Type {
                 })
                 .sum(),
             (Self::Numeric(scale) | Self::Quotient(scale), Cell::Text(bytes)) => {
-                Numeric::printed_bytes(bytes) + usize::from(scale)
+                Numeric::printed_bytes(bytes, scale)
             }
             (Self::Interval, Cell::Text(_)) => NUMBER,
             (_, Cell::Text(bytes)) => bytes.len(),

@@ -85,19 +85,21 @@ impl<'a> Stored<'a> {
 
     /// About the bytes of its text.
     pub(crate) fn printed_bytes(self) -> usize {
-        let (mut rest, mut bytes) = (self.value, 0);
+        let (mut rest, mut scales, mut bytes) = (self.value, self.scales.iter(), 0);
         while let Some(kind) = rest.split_off_first() {
             // A control character takes six bytes, and so does `false` with its comma.
             let escaped =
                 |text: &[u8]| text.len() + 5 * text.iter().filter(|byte| **byte < b' ').count();
             bytes += 7 + match *kind {
                 STRING => take_text(&mut rest).map_or(0, |text| escaped(&text)),
-                NUMBER => take_text(&mut rest).map_or(0, |number| Numeric::printed_bytes(&number)),
+                NUMBER => take_text(&mut rest).map_or(0, |number| {
+                    Numeric::printed_bytes(&number, scales.next().copied().unwrap_or(0))
+                }),
                 ARRAY | OBJECT => take_number(&mut rest).map_or(0, |_| 0),
                 _ => 0,
             };
         }
-        bytes + self.scales.iter().map(|scale| usize::from(*scale)).sum::<usize>()
+        bytes
     }
 
     /// What `jsonb_typeof` gives.

@@ -98,11 +98,13 @@ impl Numeric {
         out.extend((sign == NEGATIVE).then_some(GREATEST));
     }
 
-    /// About the bytes of the text of an encoded one, without the zeros that a scale adds.
-    pub(crate) fn printed_bytes(bytes: &[u8]) -> usize {
-        let [sign, high, low, ..] = *bytes else { return bytes.len() };
+    /// About the bytes of the text of an encoded one, with at least `scale` digits after its point.
+    pub(crate) fn printed_bytes(bytes: &[u8], scale: u8) -> usize {
+        let [sign, high, low, ..] = *bytes else { return bytes.len() + 1 + usize::from(scale) };
         let mask = if sign == NEGATIVE { GREATEST } else { 0 };
-        bytes.len() + place_of(high ^ mask, low ^ mask).unsigned_abs() as usize
+        let place = place_of(high ^ mask, low ^ mask) as isize;
+        let fraction = bytes.len().saturating_add_signed(-place);
+        3 + place.max(0).unsigned_abs() + fraction.max(scale.into())
     }
 
     /// Reads what [`Numeric::encode`] wrote.
