@@ -1,6 +1,8 @@
 //! Limits the requests with SQL that run at the same time. Each begins in the fast queue, and enters the slow one before it
 //! changes something or waits for a job. So slow statements keep no look-up waiting. A request that waits for its client has no
 //! permit, but [a share](super::shares) of the memory.
+//!
+//! A request that waits for the permit of an upload has none of the slow queue, since the upload before it may need that.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -92,7 +94,9 @@ impl Permits {
     /// Waits until a request of a client may begin.
     pub(crate) async fn take(self: &Arc<Self>, client: &str) -> Result<RequestPermit, Refused> {
         let permit = self.idle(client);
-        tokio::time::timeout(PATIENCE, permit.begin()).await.map_err(|_| busy("statements"))?;
+        tokio::time::timeout(PATIENCE, permit.begin())
+            .await
+            .map_err(|_| busy("statements", FAST))?;
         Ok(permit)
     }
 
@@ -130,7 +134,7 @@ impl RequestPermit {
     /// If its name can't [hold](Self::hold) these bytes. It then keeps the permits.
     pub(crate) fn pause(&self, bytes: usize) -> Result<impl Future<Output = ()> + Send, Refused> {
         // Only a statement that runs keeps the lock.
-        let mut slow = self.slow.try_lock().map_err(|_| busy("statements"))?;
+        let mut slow = self.slow.try_lock().map_err(|_| busy("statements", FAST))?;
         let share = (slow[0].is_some() || lock(&self.fast).is_some())
             .then(|| self.hold(bytes))
             .transpose()?;
@@ -140,17 +144,17 @@ impl RequestPermit {
             if fast {
                 self.begin().await;
             }
-            for (at, queue) in
-                [&self.permits.slow_or_waiting, &self.permits.slow].into_iter().enumerate()
-            {
+            let enter = async |at: usize, queue: &Queue| {
                 if had[at] {
                     let permit = queue.take(&self.client).await;
                     self.slow.lock().await[at] = Some(permit);
                 }
-            }
+            };
+            enter(0, &self.permits.slow_or_waiting).await;
             if upload {
                 self.take_upload().await;
             }
+            enter(1, &self.permits.slow).await;
             drop(share);
         })
     }
@@ -190,18 +194,18 @@ impl RequestPermit {
 
     fn admit(&self, place: &mut Option<Permit>) -> Result<(), Refused> {
         let admitted = place.take().or_else(|| self.permits.slow_or_waiting.try_take(&self.client));
-        *place = Some(admitted.ok_or_else(|| busy("long statements"))?);
+        *place = Some(admitted.ok_or_else(|| busy("long statements", SLOW_OR_WAITING))?);
         lock(&self.fast).take();
         Ok(())
     }
 
     /// Waits until the request may work on a large body.
     pub(crate) async fn upload(&self) -> Result<(), Refused> {
-        self.enter_slow_queue().await?;
         if lock(&self.upload).is_none() {
+            self.step_aside().await?;
             self.take_upload().await;
         }
-        Ok(())
+        self.enter_slow_queue().await
     }
 
     async fn take_upload(&self) {
@@ -224,9 +228,11 @@ impl RequestPermit {
     }
 }
 
-fn busy(what: &str) -> Refused {
-    let message =
-        format!("too many {what} run at this node: try again in a moment, or at another node");
+fn busy(what: &str, Limits { per_client, total }: Limits) -> Refused {
+    let message = format!(
+        "too many {what} run at this node, which takes {per_client} of one name and {total} in all: try again in a moment, or at \
+         another node"
+    );
     Refused::new(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
@@ -280,6 +286,30 @@ mod tests {
         let refused = permits.take("ci").await.unwrap().enter_slow_queue().await.unwrap_err();
         assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
         permits.take("other").await.unwrap().enter_slow_queue().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_upload_that_has_stepped_aside_or_paused_goes_on_before_those_behind_it() {
+        let permits = Arc::new(Permits::default());
+        let first = permits.take("ci").await.unwrap();
+        first.upload().await.unwrap();
+        let mut behind = Vec::from_iter((0..2 * SLOW.per_client).map(|at| {
+            let request = permits.idle("ci");
+            Box::pin(tokio::task::unconstrained(async move {
+                request.upload().await.unwrap();
+                request.step_aside().await.unwrap();
+                request.enter_slow_queue().await.map(|()| at).unwrap()
+            }))
+        }));
+        assert!(behind.iter_mut().all(|request| request.now_or_never().is_none()));
+        first.step_aside().await.unwrap();
+        assert!(behind.iter_mut().all(|request| request.now_or_never().is_none()));
+        first.enter_slow_queue().now_or_never().unwrap().unwrap();
+        let resumed = first.pause(1).unwrap();
+        assert!(
+            behind.iter_mut().enumerate().all(|(at, request)| request.now_or_never() == Some(at))
+        );
+        assert!(tokio::task::unconstrained(resumed).now_or_never().is_some());
     }
 
     #[tokio::test]

@@ -90,6 +90,22 @@ fn connections_that_wait_for_their_clients_hold_no_turn() {
 }
 
 #[test]
+fn more_large_inserts_than_a_name_has_turns_all_end() {
+    let team = Team::up();
+    let token = team.meter.cluster.token("ann", "client");
+    let mut ports = [(); 12].map(|()| team.log_in("ann", &token));
+    ports[0].query("CREATE TABLE t (n bigint, s text)");
+    let values = Vec::from_iter((0..3000).map(|n| format!("({n}, '{}')", "z".repeat(300))));
+    let insert = format!("INSERT INTO t VALUES {}", values.join(","));
+    std::thread::scope(|scope| {
+        for port in &mut ports {
+            scope.spawn(|| assert_eq!(port.query(&insert).tags, ["INSERT 0 3000"]));
+        }
+    });
+    assert_eq!(ports[0].query("SELECT count(*) FROM t").rows, ["36000"]);
+}
+
+#[test]
 fn prepared_statements_and_cursors_count_against_the_share_of_their_name() {
     let team = Team::up();
     let token = team.meter.cluster.token("rita", "reader");
