@@ -88,6 +88,11 @@ pub fn is_spent() -> bool {
     LEFT.get() == 0
 }
 
+/// Whether the text is new, so that limits apply which an earlier release may not have had.
+pub(crate) fn is_limited() -> bool {
+    LEFT.get() < Budget::ACCEPTED.0 / 2
+}
+
 /// Fails if the budget is spent.
 pub fn check() -> Result<(), Stopped> {
     if is_spent() { Err(Stopped::TooComplex) } else { Ok(()) }

@@ -1,5 +1,6 @@
 //! What a call searches with: a set, a `like` pattern or a regular expression. It is built once for a program.
 
+mod dfa;
 mod pike;
 mod regex;
 

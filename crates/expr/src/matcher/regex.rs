@@ -1,7 +1,8 @@
 //! Regular expressions whose searches can be interrupted.
 //!
 //! A search takes up to a step for each byte and each state of the automaton, and the library can't leave one. So it gets only the
-//! searches that are short in the worst case. The others take the [slower way](super::pike), which counts its steps.
+//! searches that are short in the worst case. In a longer text, [automata](super::dfa) that count their steps first locate the match. If that
+//! match is still too long, the [slower way](super::pike) finds its groups.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -10,6 +11,7 @@ use cortado_types::steps::{self, Interrupted};
 use regex::{Captures, RegexBuilder};
 use regex_automata::nfa::thompson::NFA;
 
+use super::dfa::{Automata, Undecided};
 use super::pike::{self, Slots};
 use crate::error::CompileError;
 use crate::fuel;
@@ -21,7 +23,7 @@ const PLACES: usize = 2 << 20;
 /// With at most so many groups, no automaton has too many places.
 const FEW_GROUPS: usize = 16;
 /// So many states count as a step for each byte, since nearly every search visits only one or two.
-const STATES_PER_STEP: usize = 16;
+pub(super) const STATES_PER_STEP: usize = 16;
 /// Most steps of a search by the library.
 const LIBRARY_STEPS: usize = 2 << 20;
 
@@ -31,6 +33,8 @@ pub(crate) struct Regex {
     library: regex::Regex,
     /// It is made for the first search.
     automaton: Arc<OnceLock<Option<NFA>>>,
+    /// They are made for the first long search.
+    locating: Arc<OnceLock<Option<Automata>>>,
 }
 
 /// A match.
@@ -74,9 +78,12 @@ impl Regex {
                 }
                 _ => too_large(),
             })?;
-        let regex = Self { library, automaton: Arc::default() };
+        let regex = Self { library, automaton: Arc::default(), locating: Arc::default() };
         let is_large = |automaton: &NFA| automaton.states().len() * regex.groups() > PLACES;
-        if regex.groups() > FEW_GROUPS && regex.automaton().is_some_and(is_large) {
+        if fuel::is_limited()
+            && regex.groups() > FEW_GROUPS
+            && regex.automaton().is_some_and(is_large)
+        {
             return Err(too_large());
         }
         Ok(regex)
@@ -101,16 +108,31 @@ impl Regex {
         }
     }
 
+    fn locate(&self, text: &str, from: usize) -> Result<Option<Range<usize>>, Undecided> {
+        let automata = self.locating.get_or_init(|| Automata::new(self.library.as_str()));
+        automata.as_ref().ok_or(Undecided)?.locate(text, from)
+    }
+
     pub(crate) fn is_match(&self, text: &str) -> bool {
         self.if_long(text.len()).is_ok_and(|long| match long {
-            Some(automaton) => pike::search(automaton, text, 0).is_some(),
+            Some(automaton) => self.locate(text, 0).map_or_else(
+                |Undecided| pike::search(automaton, text, 0).is_some(),
+                |found| found.is_some(),
+            ),
             None => self.library.is_match(text),
         })
     }
 
     /// The first match from a byte on.
-    pub(crate) fn find<'t>(&self, text: &'t str, start: usize) -> Option<Groups<'t>> {
-        match self.if_long(text.len() - start).ok()? {
+    pub(crate) fn find<'t>(&self, text: &'t str, mut start: usize) -> Option<Groups<'t>> {
+        let mut long = self.if_long(text.len() - start).ok()?;
+        if long.is_some()
+            && let Ok(found) = self.locate(text, start)
+        {
+            let found = found?;
+            (start, long) = (found.start, self.if_long(found.len()).ok()?);
+        }
+        match long {
             Some(automaton) => pike::search(automaton, text, start).map(Groups::Pike),
             None => self.library.captures_at(text, start).map(Groups::Library),
         }
@@ -199,16 +221,41 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 600, rng_seed: RngSeed::Fixed(100), ..ProptestConfig::default() })]
 
         #[test]
-        fn both_ways_find_the_same_groups(pattern in pattern(), text in "[aé b\n]{0,7}") {
+        fn all_ways_find_the_same_groups(pattern in pattern(), text in "[aé b\n]{0,7}") {
             let regex = Regex::new(&pattern).unwrap();
             let places = |groups: Groups<'_>| Vec::from_iter((0..=regex.groups()).map(|at| groups.get(at)));
             for start in (0..=text.len()).filter(|at| text.is_char_boundary(*at)) {
                 let found = pike::search(regex.automaton().unwrap(), &text, start).map(Groups::Pike);
+                match regex.locate(&text, start) {
+                    Ok(read) => prop_assert_eq!(read.map(|read| read.start), found.as_ref().map(|found| found.whole().start)),
+                    Err(Undecided) => prop_assert!(!text.is_ascii() && pattern.to_lowercase().contains(r"\b")),
+                }
                 prop_assert_eq!(found.map(places), regex.find(&text, start).map(places));
             }
             let expected = regex.library.find_iter(&text).map(|found| found.range());
             prop_assert!(regex.apart(&text).map(|groups| groups.whole()).eq(expected));
         }
+    }
+
+    #[test]
+    fn an_ordinary_search_of_a_long_text_takes_about_a_step_for_each_byte() {
+        let regex = Regex::new(r"([\w.]{1,30})@[\w.]{1,10}").unwrap();
+        let text = format!("{0}zoé@a.b {0}", "some plain words, école ".repeat(100_000));
+        let mut left = 2 * text.len();
+        let goes_on = move |steps| left.checked_sub(steps).map(|rest| left = rest).is_some();
+        let users =
+            || Vec::from_iter(regex.all(&text, 0).map(|found| &text[found.get(1).unwrap()]));
+        assert_eq!(steps::watched(goes_on, users), Ok(vec!["zoé"]));
+    }
+
+    #[test]
+    fn only_a_new_pattern_can_have_too_many_places() {
+        let pattern = "(a)?".repeat(230) + r"\w{30}";
+        let compiles = |budget| fuel::run(budget, || Regex::new(&pattern).is_ok());
+        assert_eq!(
+            [fuel::Budget::NEW, fuel::Budget::ACCEPTED].map(compiles),
+            [Ok(false), Ok(true)]
+        );
     }
 
     #[test]
