@@ -21,17 +21,19 @@ use crate::wire::{LOGIN_BYTES, Socket, Wire};
 /// The limit for all of it.
 const TIME: Duration = Duration::from_secs(10);
 const DATABASE: &str = "cortado";
-/// The settings that only tune PostgreSQL, by their beginnings. At the login they may have any value, and have no effect.
-const TUNING: [&str; 11] = [
-    "cpu_",
+/// Parts of the names of PostgreSQL's settings for its planner and its memory. At the login these may have any value, and have no effect.
+const TUNING: [&str; 13] = [
+    "_collapse_limit",
+    "_cost",
+    "_io_concurrency",
+    "constraint_exclusion",
     "effective_cache_size",
     "enable_",
     "geqo",
+    "hash_mem_multiplier",
     "jit",
-    "maintenance_work_mem",
-    "max_parallel_workers",
+    "parallel_",
     "plan_cache_mode",
-    "random_page_cost",
     "temp_buffers",
     "work_mem",
 ];
@@ -148,8 +150,7 @@ fn read_startup(startup: Startup, wire: &mut Wire) -> Result<(String, Vec<Assign
     }
     let options = settings_in(&parameters.remove("options").unwrap_or_default())?;
     let given = options.iter().map(|(name, value)| (name, value)).chain(&parameters);
-    let is_tuning =
-        |name: &str| TUNING.iter().any(|start| name.to_ascii_lowercase().starts_with(start));
+    let is_tuning = |name: &str| TUNING.iter().any(|part| name.to_ascii_lowercase().contains(part));
     let given = given.map(|(name, value)| (&**name, &**value)).filter(|(name, _)| !is_tuning(name));
     let variables = [("dialect", "postgres")].into_iter().chain(given).map(|(name, value)| {
         Assigned::new(name, Some(value))

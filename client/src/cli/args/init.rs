@@ -140,5 +140,10 @@ Example:
 }
 
 fn lifetime_ms(text: &str) -> Result<u64, cortado_engine::CompileError> {
-    cortado_stream::parse_span(text).map(i64::unsigned_abs)
+    match cortado_stream::parse_span(text)? {
+        ..=0 => {
+            Err("such a token would never be valid; leave --expires out for one that lasts".into())
+        }
+        span => Ok(span.unsigned_abs()),
+    }
 }

@@ -71,3 +71,26 @@ impl fmt::Debug for Charge {
         f.write_str("Charge")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_leaves_files_and_disk_to_the_others_and_gets_back_what_it_closes() {
+        let folder = tempfile::tempdir().unwrap();
+        let datasets = Arc::new(Datasets::new(folder.path().to_owned(), 0, 0));
+        let files = TemporaryFiles::new(100);
+        let open = |name| files.charge(name, &datasets);
+        let mut held = Vec::from_iter(std::iter::from_fn(|| open("eve").ok()));
+        assert_eq!(held.len(), 80);
+        assert!(open("eve").unwrap_err().to_string().contains("100 temporary files"));
+        let other = open("bob").unwrap();
+
+        let tenth = datasets.room().unwrap() / 10;
+        assert!(held[0].grow(9 * tenth).unwrap_err().to_string().contains("their share"));
+        other.grow(5 * tenth).unwrap();
+        held.clear();
+        open("eve").unwrap();
+    }
+}

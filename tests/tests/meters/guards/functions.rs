@@ -55,7 +55,7 @@ fn no_function_outlasts_its_statement_or_takes_the_memory_while_posts_go_on() {
     let others = Vec::from_iter(OTHERS.split('|'));
     let mut unknown = Vec::from_iter(others.iter().copied().filter(|call| !is_called(call)));
     // The port's rules refuse `regexp_matches`, which earlier rules take for `regexp_like`.
-    for name in function_names().into_iter().filter(|name| *name != "regexp_matches") {
+    for name in function_names().filter(|name| *name != "regexp_matches") {
         lists.shuffle(&mut random);
         let mut calls = lists.iter().flat_map(|list| {
             ["", " OVER (ORDER BY t)"].map(|over| format!("{name}({list}){over}"))
