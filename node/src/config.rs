@@ -13,6 +13,7 @@ use cortado_protocol::topology::Zone;
 use cortado_protocol::version::Protocols;
 use cortado_protocol::{NodeId, limits};
 use serde::Deserialize;
+use url::{Origin, Url};
 
 use crate::network::own_address::{OwnName, own_addresses};
 use crate::supervision::revive::{self, Reviver};
@@ -151,6 +152,9 @@ pub struct Settings {
     /// Names under which this node is asked over HTTP, beside `localhost` and its own.
     #[serde(default)]
     pub http_hosts: Vec<String>,
+    /// Origins whose web pages may send SQL with a token.
+    #[serde(default)]
+    pub http_origins: Vec<String>,
     /// Most MiB of a request with events, packed and unpacked.
     #[serde(default = "small::<_, 16>")]
     pub http_events_mib: u16,
@@ -382,6 +386,19 @@ impl Settings {
                 );
             }
         }
+        for listed in &self.http_origins {
+            // A browser sends exactly this form, so no other would ever match.
+            let origin = Url::parse(listed).map(|url| url.origin()).ok().filter(Origin::is_tuple);
+            let sent = origin
+                .map(|origin| origin.ascii_serialization())
+                .filter(|sent| !sent.contains('*'));
+            if sent.as_ref() != Some(listed) {
+                let example = sent.as_deref().unwrap_or("https://app.example.com");
+                bail!(
+                    "http_origins has \"{listed}\": expected one whole origin, such as {example}"
+                );
+            }
+        }
         if let Some(mib) = self.memory_mib.filter(|mib| !MEMORY_MIB.contains(mib)) {
             bail!("memory_mib = {mib}: expected {} or more", MEMORY_MIB.start());
         }
@@ -546,6 +563,20 @@ mod tests {
         assert!(with("--zone=a b").unwrap_err().to_string().contains("CORTADO_ZONE"));
         assert!(with("--http-bind=0.0.0.0").unwrap().http_bind.is_unspecified());
         assert_eq!(with("--http-hosts=y,z").unwrap().http_hosts, ["x", "y", "z"]);
+    }
+
+    #[test]
+    fn an_origin_is_written_as_browsers_send_it() {
+        let load = |origin| load(&format!("http_origins = ['{origin}']\n{GOOD}"));
+        assert!(load("http://localhost:3000").is_ok());
+        for (wrong, right) in [
+            ("https://Shop.example:443/usage", "https://shop.example"),
+            ("https://*.shop.example", "https://app.example.com"),
+            ("localhost:3000", "https://app.example.com"),
+            ("null", "https://app.example.com"),
+        ] {
+            assert!(load(wrong).unwrap_err().to_string().ends_with(right), "{wrong}");
+        }
     }
 
     #[test]

@@ -470,6 +470,7 @@ fn http_config(settings: &Settings) -> anyhow::Result<Option<cortado_http::Confi
         pg_port: settings.pg_port,
         readers: settings.http_readers,
         hosts,
+        origins: settings.http_origins.clone(),
         events_bytes: usize::from(settings.http_events_mib) << 20,
         slow_statement: Duration::from_millis(settings.slow_statement_ms),
         cache_bytes: (settings.memory() / 16).min(CACHE_BYTES),

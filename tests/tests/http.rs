@@ -106,6 +106,32 @@ fn bad_requests_are_answered_with_a_reason(cluster: Cluster) {
     assert_eq!(status_of(&http, b"nonsense\r\n\r\n"), 400);
 }
 
+#[test]
+fn a_page_of_a_listed_origin_sends_sql_with_a_token_and_nothing_else() {
+    const SHOP: &str = "https://shop.example";
+    let cluster = Cluster::up_with(1, &format!("http_origins = ['{SHOP}']"));
+    let (http, token) = (cluster.http("node-1"), cluster.token("portal", "client"));
+    let (shown, asks) = (("Authorization", &*token), ("Access-Control-Request-Method", "POST"));
+    for (origin, method, path, header, status, is_readable) in [
+        (SHOP, "OPTIONS", "sql", asks, 204, true),
+        (SHOP, "POST", "sql", shown, 200, true),
+        // A program on this machine would need no token.
+        (SHOP, "POST", "sql", ("Accept", "*/*"), 401, true),
+        (SHOP, "GET", "nodes", shown, 200, false),
+        (SHOP, "PUT", "datasets/d/d.csv", shown, 403, false),
+        ("http://shop.example", "POST", "sql", shown, 403, false),
+        ("https://shop.example.org", "POST", "sql", shown, 403, false),
+    ] {
+        let path = format!("/api/v1/{path}");
+        let answer = http.send(method, &path, &[("Origin", origin), header], b"SELECT 7");
+        assert_eq!(
+            (answer.status, answer.header("access-control-allow-origin")),
+            (status, is_readable.then_some(origin)),
+            "{origin} {method} {path}"
+        );
+    }
+}
+
 /// An open page continues to read from a node that was restarted, although that node does not know its
 /// peers yet.
 #[test]

@@ -3,7 +3,7 @@
 //! A page of another site in the reader's browser must neither read from this node nor change anything. So
 //! the `Host` must be an address or a known name (against DNS rebinding). Only pages of members may read the
 //! answers (CORS) or send requests that change something. And such requests need a token, which no browser
-//! adds by itself: there are no cookies.
+//! adds by itself: there are no cookies. Pages of the listed origins may only send SQL, and always need a token.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONTENT_SECURITY_POLICY, HOST, ORIGIN,
-    REFERRER_POLICY, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD,
+    AUTHORIZATION, CONTENT_SECURITY_POLICY, HOST, ORIGIN, REFERRER_POLICY, VARY, WWW_AUTHENTICATE,
+    X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
@@ -25,6 +26,15 @@ use crate::body::drop_meanwhile;
 use crate::node::Readers;
 use crate::site::{Shown, Site};
 
+/// The web page for which a browser sends a request.
+#[derive(Clone, Copy, PartialEq)]
+enum Page {
+    OfMember,
+    /// It has one of the listed origins, and asks for SQL.
+    Listed,
+    Strange,
+}
+
 /// Passes a request on with its caller, or refuses it.
 pub(crate) async fn guard(
     State(site): State<Arc<Site>>,
@@ -33,15 +43,20 @@ pub(crate) async fn guard(
     next: Next,
 ) -> Response {
     let origin = request.headers().get(ORIGIN).cloned();
-    let is_member = match &origin {
-        Some(origin) => Some(is_page_of_a_member(&site, origin, request.headers()).await),
+    let page = match &origin {
+        Some(origin) if is_listed(&site, origin, &request) => Some(Page::Listed),
+        Some(origin) => match is_page_of_a_member(&site, origin, request.headers()).await {
+            true => Some(Page::OfMember),
+            false => Some(Page::Strange),
+        },
         None => None,
     };
+    let may_read = page.is_some_and(|page| page != Page::Strange);
     let asks_before = request.method() == Method::OPTIONS
-        && is_member == Some(true)
+        && may_read
         && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
-    let mut response = match check(&site, from.ip(), &request, is_member) {
-        // A browser asks before a page of another member shows a token (CORS).
+    let mut response = match check(&site, from.ip(), &request, page) {
+        // A browser asks before a page of another origin shows a token (CORS).
         Ok(_) if asks_before => StatusCode::NO_CONTENT.into_response(),
         Ok((caller, token)) => {
             request.extensions_mut().insert(caller);
@@ -64,7 +79,12 @@ pub(crate) async fn guard(
     if is_unknown {
         set(WWW_AUTHENTICATE, "Bearer");
     }
+    if may_read {
+        set(ACCESS_CONTROL_EXPOSE_HEADERS, "retry-after, x-request-id");
+    }
     if asks_before {
+        // Without it, a browser asks again after five seconds.
+        set(ACCESS_CONTROL_MAX_AGE, "600");
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST, PUT, PATCH, DELETE");
         set(
             ACCESS_CONTROL_ALLOW_HEADERS,
@@ -75,7 +95,7 @@ pub(crate) async fn guard(
     headers
         .entry(CONTENT_SECURITY_POLICY)
         .or_insert(HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'; sandbox"));
-    if let Some(origin) = origin.filter(|_| is_member == Some(true)) {
+    if let Some(origin) = origin.filter(|_| may_read) {
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     }
     response
@@ -86,7 +106,7 @@ fn check(
     site: &Site,
     from: IpAddr,
     request: &Request,
-    is_member: Option<bool>,
+    page: Option<Page>,
 ) -> Result<(Caller, Shown), Refused> {
     let headers = request.headers();
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
@@ -96,8 +116,9 @@ fn check(
         );
         return Err(Refused::new(StatusCode::MISDIRECTED_REQUEST, message));
     }
-    if is_member == Some(false) && !request.method().is_safe() {
-        let message = "only pages of this cluster's nodes may change something";
+    if page == Some(Page::Strange) && !request.method().is_safe() {
+        let message = "only pages of this cluster's nodes may change something; pages of the http_origins in this \
+                       node's configuration may send SQL";
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
     }
     let reader = || (Caller::new("", Role::Reader), Shown(None));
@@ -112,6 +133,11 @@ fn check(
             caller.may(Right::Any)?;
         }
         return Ok((caller, token));
+    }
+    // The browser may run on this node's machine, where programs need no token.
+    if page == Some(Page::Listed) {
+        let message = "a page of another site needs a token: send `Authorization: Bearer TOKEN`";
+        return Err(Refused::new(StatusCode::UNAUTHORIZED, message));
     }
     let path = request.uri().path();
     let is_page = path == "/" || path.starts_with("/page/");
@@ -188,6 +214,11 @@ fn is_known(host: &str, names: &[String]) -> bool {
     };
     let address = name.trim_start_matches('[').trim_end_matches(']');
     address.parse::<IpAddr>().is_ok() || names.iter().any(|known| known.eq_ignore_ascii_case(name))
+}
+
+fn is_listed(site: &Site, origin: &HeaderValue, request: &Request) -> bool {
+    request.uri().path() == "/api/v1/sql"
+        && site.config.origins.iter().any(|listed| listed == origin)
 }
 
 async fn is_page_of_a_member(site: &Site, origin: &HeaderValue, headers: &HeaderMap) -> bool {

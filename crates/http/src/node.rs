@@ -36,6 +36,8 @@ pub struct Config {
     pub readers: Readers,
     /// Names under which this node is asked.
     pub hosts: Vec<String>,
+    /// Origins whose web pages may send SQL with a token.
+    pub origins: Vec<String>,
     /// Most bytes of a request with events.
     pub events_bytes: usize,
     /// Statements that take so long are logged, unless it is zero.
