@@ -11,6 +11,9 @@ use regex_automata::hybrid::regex::{self, Regex};
 use regex_automata::util::pool::Pool;
 use regex_automata::{Anchored, Input};
 
+/// So many states count as a step for each byte, since nearly every search visits only one or two.
+pub(super) const STATES_PER_STEP: usize = 16;
+
 /// One automaton finds the end of a match, and another reads back to its start.
 #[derive(Debug)]
 pub(super) struct Automata {
@@ -67,7 +70,7 @@ fn run(
             .filter(|_| !state.is_tagged())
             .map(|byte| automaton.next_state_untagged(cache, state, byte))
             .filter(|next| !next.is_unknown());
-        let worst = || automaton.get_nfa().states().len().div_ceil(super::regex::STATES_PER_STEP);
+        let worst = || automaton.get_nfa().states().len().div_ceil(STATES_PER_STEP);
         steps::take(known.map_or_else(worst, |_| 1)).or(Err(Undecided))?;
         state = match (known, byte) {
             (Some(next), _) => next,

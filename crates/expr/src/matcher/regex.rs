@@ -11,7 +11,7 @@ use cortado_types::steps::{self, Interrupted};
 use regex::{Captures, RegexBuilder};
 use regex_automata::nfa::thompson::NFA;
 
-use super::dfa::{Automata, Undecided};
+use super::dfa::{Automata, STATES_PER_STEP, Undecided};
 use super::pike::{self, Slots};
 use crate::error::CompileError;
 use crate::fuel;
@@ -22,8 +22,6 @@ const BYTES: usize = 2 << 20;
 const PLACES: usize = 2 << 20;
 /// With at most so many groups, no automaton has too many places.
 const FEW_GROUPS: usize = 16;
-/// So many states count as a step for each byte, since nearly every search visits only one or two.
-pub(super) const STATES_PER_STEP: usize = 16;
 /// Most steps of a search by the library.
 const LIBRARY_STEPS: usize = 2 << 20;
 
