@@ -4,9 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::access::{Access, AccessRequest, Expiries, Scopes, ScramKeys, Token};
+use cortado_protocol::catalog::Note;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
+use cortado_sdk::requests;
 use cortado_transport::{Profile, checked_name};
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -94,6 +96,14 @@ pub(crate) async fn add_token(
         (None, None) => AccessRequest::AddPublisher(token, streams.to_vec()),
     };
     accepted(cluster, request).await?;
+    let detail = format!("token {:016x} with the role {role}", made.id);
+    record(
+        cluster,
+        "CREATE TOKEN",
+        name,
+        [detail].iter().chain(streams).cloned().collect::<Vec<_>>().join(", "),
+    )
+    .await;
     Ok(NewToken { has_scram: keys.is_some(), ..made })
 }
 
@@ -209,6 +219,8 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
         let certificate = fingerprint_of(&file)?;
         accepted(cluster, AccessRequest::Revoke(certificate)).await?;
         cluster.bar(certificate);
+        record(cluster, "REVOKE CERTIFICATE", &format!("{certificate:016x}"), what.to_owned())
+            .await;
         return Ok(Revoked::Certificate(file));
     }
     let id = token_id(what).ok_or_else(|| {
@@ -217,8 +229,24 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
              `cortado tokens`)"
         ))
     })?;
+    let name =
+        tokens(cluster).await?.into_iter().find(|token| token.id == id).map(|token| token.name);
     accepted(cluster, AccessRequest::RevokeToken(id)).await?;
+    if let Some(name) = name {
+        record(cluster, "REVOKE TOKEN", &name, format!("token {id:016x}")).await;
+    }
     Ok(Revoked::Token(id))
+}
+
+/// Adds a change to `cortado_changes`. Tokens need no catalog, so the change holds in any case.
+async fn record(cluster: &Cluster, action: &str, object: &str, detail: String) {
+    let (id, action, object) = (cortado_sdk::terms::random(), action.to_owned(), object.to_owned());
+    if cortado_sdk::views::has_protocol_25(cluster).await.unwrap_or(true)
+        && let Err(error) =
+            requests::record(cluster, Note { id, action, object, detail, ..Note::default() }).await
+    {
+        tracing::error!("the change is made, but cortado_changes may lack it: {error}");
+    }
 }
 
 async fn accepted(cluster: &Cluster, request: AccessRequest) -> Result<(), Error> {

@@ -7,6 +7,7 @@ mod connections;
 mod link;
 mod race;
 mod revocations;
+mod sessions;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
 //! Compacts the tables while this node leads the catalog. It is a client like any other: it merges small parts itself, and
 //! submits jobs for large ones. So two compactors at once only waste work. It also pins the plain views that clients of
-//! release 0.2.0 have made, since it sees those of all owners.
+//! release 0.2.0 have made, since it sees those of all owners, and moves the notes of changes into their table.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,6 +27,9 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A table is left alone for so long after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
+
+/// So many notes of `cortado_changes` may wait in the catalog.
+const WAITING_NOTES: usize = 63;
 
 struct Compactor {
     me: NodeId,
@@ -98,8 +101,12 @@ impl Compactor {
         let pinned = session.pin_views(&mut self.pinned).await;
         let pinned =
             pinned.inspect_err(|error| tracing::debug!(%error, "can't pin the plain views"));
+        let moved = session.move_notes(WAITING_NOTES).await;
+        let moved =
+            moved.inspect_err(|error| tracing::debug!(%error, "can't move the notes of changes"));
         let mut due = session.due_tables(&mut self.settled).await?;
-        self.idle_at = (due.is_empty() && pinned.is_ok()).then_some(status.version);
+        self.idle_at =
+            (due.is_empty() && pinned.is_ok() && moved.is_ok()).then_some(status.version);
         self.failed.retain(|_, at| at.elapsed() < RETRY_AFTER);
         due.retain(|table| !self.failed.contains_key(table));
         for table in &due {

@@ -119,7 +119,7 @@ pub async fn run(
     };
     let meters = Arc::new(meters);
     let config = http_config(&settings)?;
-    let of_http = config.as_ref().and_then(|config| config.certificate.clone());
+    let of_http = config.certificate.clone();
     let (new_expiry, http_expiry) = watch::channel(read_http_expiry(&settings));
     // Ends with the sender, which the caller has.
     tokio::spawn(follow_files(tls.clone(), of_http, new_expiry, reloads));
@@ -132,11 +132,8 @@ pub async fn run(
         http_expiry,
         running: OnceLock::new(),
     });
-    let open = |config| {
-        let runtime = SideRuntime::new(&mut Builder::new_current_thread())?;
-        Http::open(config, Arc::clone(&monitor) as _, runtime)
-    };
-    let http = config.map(open).transpose()?;
+    let runtime = SideRuntime::new(&mut Builder::new_current_thread())?;
+    let http = Http::open(config, Arc::clone(&monitor) as _, runtime)?;
     let config = core_config(&settings, generation);
     let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config, Streams::default());
@@ -151,7 +148,7 @@ pub async fn run(
 
     history.record(Happening::Started { generation });
     let bind = |port| SocketAddr::new(settings.bind, port);
-    let me = starting_identity(&settings, generation, http.as_ref());
+    let me = starting_identity(&settings, generation, &http);
     let config = GossipConfig {
         bind: bind(settings.gossip_port),
         tls: tls.clone(),
@@ -223,6 +220,7 @@ pub async fn run(
         tls: &tls,
         protocols,
         room: memory.clients,
+        sessions: Some(&http.sessions()),
     };
     let clients = Clients::start(config, history.clone(), chaos.clone(), meters, to_clients)?;
 
@@ -244,18 +242,16 @@ pub async fn run(
         snapshots: wanted,
         log: committer.meter(),
     });
-    if let Some(http) = &http {
-        http.started(cortado_http::Started {
-            node: inside,
-            views: gossip.views(),
-            access: tokens,
-            may_lack_tokens: Arc::clone(&may_lack_tokens),
-            data: settings.data.clone(),
-            reserve: settings.disk_reserve_mib << 20,
-        });
-        if let Some(page) = http.page() {
-            tracing::info!(%page, "answers over HTTP");
-        }
+    http.started(cortado_http::Started {
+        node: inside,
+        views: gossip.views(),
+        access: tokens,
+        may_lack_tokens: Arc::clone(&may_lack_tokens),
+        data: settings.data.clone(),
+        reserve: settings.disk_reserve_mib << 20,
+    });
+    if let Some(page) = http.page() {
+        tracing::info!(%page, "answers over HTTP");
     }
     let _compactor = compactor::start(settings.node, clients.inside(), &settings.data)
         .context("can't start the compactor")?;
@@ -346,7 +342,7 @@ fn beside_slow<W, B: Send>(
 }
 
 /// What this node announces while it reads its log.
-fn starting_identity(settings: &Settings, generation: u64, http: Option<&Http>) -> Identity {
+fn starting_identity(settings: &Settings, generation: u64, http: &Http) -> Identity {
     Identity {
         generation,
         leaving: false,
@@ -357,7 +353,7 @@ fn starting_identity(settings: &Settings, generation: u64, http: Option<&Http>) 
         gossip_port: settings.gossip_port,
         peer_port: settings.peer_port,
         client_port: settings.client_port,
-        http_addr: http.and_then(|http| settings.http_addr(http.local_addr()?.port())),
+        http_addr: http.local_addr().and_then(|addr| settings.http_addr(addr.port())),
     }
 }
 
@@ -453,16 +449,13 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
     }
 }
 
-/// The settings of HTTP, if it or the PostgreSQL port is wanted.
-fn http_config(settings: &Settings) -> anyhow::Result<Option<cortado_http::Config>> {
-    if settings.http_port.or(settings.pg_port).is_none() {
-        return Ok(None);
-    }
+/// The settings of HTTP, the PostgreSQL port and the sessions of clients.
+fn http_config(settings: &Settings) -> anyhow::Result<cortado_http::Config> {
     let mut hosts = settings.http_hosts.clone();
     hosts.extend(["localhost".to_owned(), settings.node.to_string()]);
-    let files = settings.http_certificate();
+    let files = settings.http_port.or(settings.pg_port).and(settings.http_certificate());
     let certificate = files.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
-    Ok(Some(cortado_http::Config {
+    Ok(cortado_http::Config {
         node: settings.node,
         revision: env!("CORTADO_REVISION"),
         bind: settings.http_bind,
@@ -477,7 +470,7 @@ fn http_config(settings: &Settings) -> anyhow::Result<Option<cortado_http::Confi
         reader_bytes: confinement::memory(),
         spare_files: machine::most_files().saturating_sub(machine::RESERVED_FILES.into()),
         certificate: certificate.map(Arc::new),
-    }))
+    })
 }
 
 /// Reads certificates and authorities from their files again on request.

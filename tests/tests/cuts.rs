@@ -1,11 +1,14 @@
 //! Cut and disturbed networks between real nodes, below QUIC (`cortado chaos`).
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Instant;
 
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use tests::cluster::{
-    Cluster, Coffee, Shape, job_id, path_text, plain_events, short_windows, uploaded_percent,
-    wait_for,
+    Cluster, Coffee, Cortado, Shape, job_id, path_text, plain_events, short_windows,
+    uploaded_percent, wait_for,
 };
 
 /// Time limit in seconds for both sides of a cut to mark the other side as down.
@@ -138,6 +141,18 @@ fn a_network_that_comes_and_goes_holds_nothing_up_for_good() {
     data.check(&cluster, &job, "out");
 }
 
+/// A profile that can't reach these nodes. A client that can turns to them after one slow answer of its own node.
+fn profile_cut_from(cluster: &Cluster, nodes: &[String]) -> PathBuf {
+    let profile = cluster.profile("near", "admin");
+    let line = |node: &String| {
+        let certificate =
+            CertificateDer::from_pem_file(cluster.node(node).path().join("node.pem")).unwrap();
+        format!("{:016x}\n", cortado_transport::fingerprint(&certificate))
+    };
+    std::fs::write(profile.join("revoked"), String::from_iter(nodes.iter().map(line))).unwrap();
+    profile
+}
+
 #[test]
 fn alone_a_node_promises_nothing_and_says_what_it_waits_for() {
     let cluster = Cluster::up_for_trouble(3);
@@ -154,8 +169,11 @@ fn alone_a_node_promises_nothing_and_says_what_it_waits_for() {
     let alone = ["--connect", &address, "--timeout", "6"];
     let new = cluster.run_coffee(data.dir(), &second, "second").args(&alone).run();
     let _ = new.exits(5, &["2 nodes are away"]);
-    let alone =
-        cluster.run_coffee(data.dir(), &job, "alone").args(&["--connect", &address]).spawn();
+    let out = path_text(&cluster.path("alone"));
+    let again = ["run", "coffee", "--data", &path_text(data.dir()), "--job", &job, "--out", &out];
+    let alone = Cortado::at(&profile_cut_from(&cluster, &groups[1]), &again)
+        .args(&["--connect", &address])
+        .spawn();
     wait_for("the client to say what it waits for", 30, || {
         alone.stderr().contains(waits).then_some(())
     });

@@ -45,6 +45,7 @@ mod slt;
 mod sql;
 mod sql_http;
 mod storm;
+mod teams;
 mod terminal;
 mod traces;
 mod upgrade;

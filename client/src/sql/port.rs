@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
+use cortado_protocol::frame::Channel;
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
@@ -66,6 +67,10 @@ impl Port for SessionPort {
     ) -> Reply<'_, Outcome> {
         let port = PublisherPort::new(self.0.clone(), stream, &());
         Box::pin(async move { Ok(port.send(header, payload).await?) })
+    }
+
+    fn open_session(&self) -> Reply<'_, Box<dyn Channel>> {
+        Box::pin(async { Ok(Box::new(self.0.open_session().await?) as _) })
     }
 
     fn can_resume(&self) -> bool {

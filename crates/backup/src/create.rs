@@ -79,6 +79,10 @@ impl Copier<'_> {
         lock: &Lock,
     ) -> Result<Summary, Error> {
         let mut before = self.look_at_target().await?;
+        if let Err(error) = session.move_notes(0).await {
+            self.watcher
+                .warn(&format!("this backup may lack the newest rows of cortado_changes: {error}"));
+        }
         let mut index = self.copy_in_rounds(session, selection).await?;
         index.protocol = listing::protocol(self.cluster).await?;
         if index.items().is_empty() && !before.is_empty() {
@@ -94,7 +98,7 @@ impl Copier<'_> {
             return self.target.0.delete(&[index_name(&backup.id)]).await.and(Err(lost));
         }
         before.retain(|old| {
-            backup.objects.iter().all(|new| new.id != old.id && !new.collides_with(old))
+            backup.objects.iter().all(|new| new.id != old.id && !new.collides_with(old, false))
         });
         if !before.is_empty() {
             self.watcher.warn(&format!(

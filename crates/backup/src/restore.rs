@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::backup::Heritage;
+use cortado_protocol::catalog::{Object, RIGHTS};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::JobSpec;
@@ -63,8 +64,11 @@ pub async fn restore(
     let existing = Vec::from_iter(
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item)),
     );
+    let rights = index.objects.extract_if(.., |object| object.owner == RIGHTS.0).next();
     let (keys, taken): (Vec<_>, Vec<_>) =
-        narrow(&mut index, selection, &existing).into_iter().partition(Item::is_hidden);
+        narrow(&mut index, selection, &existing, rights.is_some())
+            .into_iter()
+            .partition(Item::is_hidden);
     match (taken.is_empty(), skips_existing) {
         (true, _) => {}
         (false, true) => watcher.warn(&format!(
@@ -78,10 +82,12 @@ pub async fn restore(
             )));
         }
     }
-    for Item { owner, .. } in keys {
-        watcher.warn(&format!(
-            "the idempotency keys of '{owner}' are left as they are, because the cluster has some"
-        ));
+    for Item { owner, name, .. } in keys {
+        let what = match &*name {
+            "\0changes" => "the rows of cortado_changes".to_owned(),
+            _ => format!("the idempotency keys of '{owner}'"),
+        };
+        watcher.warn(&format!("{what} are left as they are, because the cluster has some"));
     }
 
     let ids = new_ids(session, &index).await?;
@@ -90,7 +96,7 @@ pub async fn restore(
     let paused = index.streams.iter().filter(|stream| stream.heritage.has_webhooks);
     let paused = paused.map(|stream| stream.spec.plan_name.clone()).collect();
     let restored = Restored { backup: index.summary(id), paused };
-    give_names(cluster, session, index, &ids).await.map(|()| restored).map_err(|error| {
+    give_names(cluster, session, index, rights, ids).await.map(|()| restored).map_err(|error| {
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
         if error.is_stale() { Error::conflict("a name was taken during the restore, or the cluster has not heard from it for too long") } else { error }
     })
@@ -106,11 +112,18 @@ fn in_vain(error: Error) -> Error {
 }
 
 /// Leaves the selected objects whose names are free. Returns the other selected ones.
-fn narrow(index: &mut Index, selection: &Selection, existing: &[Item]) -> Vec<Item> {
+fn narrow(
+    index: &mut Index,
+    selection: &Selection,
+    existing: &[Item],
+    has_schemas: bool,
+) -> Vec<Item> {
     let mut taken = Vec::new();
     let mut stays = |item: Item| {
-        let (is_selected, is_free) =
-            (selection.has(&item), !existing.iter().any(|present| present.collides_with(&item)));
+        let (is_selected, is_free) = (
+            selection.has(&item),
+            !existing.iter().any(|present| present.collides_with(&item, has_schemas)),
+        );
         taken.extend((is_selected && !is_free).then_some(item));
         is_selected && is_free
     };
@@ -176,16 +189,24 @@ async fn give_names(
     cluster: &dyn Requests,
     session: &mut Session,
     mut index: Index,
-    ids: &BTreeMap<JobId, JobId>,
+    rights: Option<Object>,
+    mut ids: BTreeMap<JobId, JobId>,
 ) -> Result<(), Error> {
     // The order of the ids tells which snapshot is the last one.
     let first = session.new_id().await?;
+    let mut new_objects = Vec::new();
     for (place, object) in (0..).zip(&mut index.objects) {
-        object.id = PartId { random: first.random.wrapping_add(place), ..first }.job();
+        let id = PartId { random: first.random.wrapping_add(place), ..first }.job();
+        new_objects.push((std::mem::replace(&mut object.id, id), id));
         for part in object.content.iter_mut().flat_map(|content| &mut content.parts) {
             part.id = ids[&part.id];
         }
-        follow_restore(object, ids)?;
+        follow_restore(object, &ids)?;
+    }
+    ids.extend(new_objects);
+    // Before, so that no object is there without its schema. Afterwards, since another change drops the grants of what is not there yet.
+    if let Some(rights) = &rights {
+        session.import_rights(rights, &ids).await?;
     }
     session.import(index.objects).await?;
     let created_ms = index.created_ms.unsigned_abs();
@@ -198,5 +219,8 @@ async fn give_names(
             .ask(ClientRequest::Restore(rules, JobSpec { job: ids[&spec.job], ..spec }, heritage))
             .await?;
     }
-    Ok(())
+    match &rights {
+        Some(rights) => session.import_rights(rights, &ids).await,
+        None => Ok(()),
+    }
 }

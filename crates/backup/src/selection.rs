@@ -3,7 +3,7 @@
 use std::fmt;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, Object};
+use cortado_protocol::catalog::{Name, Object, RIGHTS, schema_of};
 use cortado_sdk::Error;
 use cortado_session::{Kind, snapshot_name};
 use serde::{Serialize, Serializer};
@@ -74,7 +74,7 @@ impl Item {
         })
     }
 
-    /// Whether it is a table of idempotency keys.
+    /// Whether it is a table of idempotency keys, that of `cortado_changes`, or the rights.
     pub(crate) fn is_hidden(&self) -> bool {
         self.name.starts_with('\0')
     }
@@ -83,11 +83,15 @@ impl Item {
         std::iter::once(&self.name).chain(&self.views)
     }
 
-    /// Whether a cluster can't have both.
-    pub(crate) fn collides_with(&self, other: &Self) -> bool {
-        (self.owner == other.owner || self.is_shared && other.is_shared)
-            && (self.kind == Kind::Snapshot) == (other.kind == Kind::Snapshot)
-            && self.names().any(|name| other.names().any(|its_name| its_name == name))
+    /// Whether a cluster can't have both. Without schemas, a period in the name of a stream means nothing.
+    pub(crate) fn collides_with(&self, other: &Self, has_schemas: bool) -> bool {
+        let has_namespace = self.owner == other.owner || self.is_shared && other.is_shared;
+        let is_taken = |name: &String| {
+            (has_namespace || has_schemas && schema_of(name).is_some())
+                && other.names().any(|its_name| its_name == name)
+        };
+        (self.kind == Kind::Snapshot) == (other.kind == Kind::Snapshot)
+            && self.names().any(is_taken)
     }
 
     fn is_called(&self, name: &str) -> bool {
@@ -109,7 +113,9 @@ pub struct Selection {
 impl Selection {
     pub(crate) fn has(&self, item: &Item) -> bool {
         let is_among = |names: &[String]| names.iter().any(|name| item.is_called(name));
-        (self.only.is_empty() || is_among(&self.only)) && !is_among(&self.except)
+        // No object is whole without its schema and its grants.
+        item.owner == RIGHTS.0
+            || (self.only.is_empty() || is_among(&self.only)) && !is_among(&self.except)
     }
 
     /// Checks that each name means one of the items that some place has.

@@ -2,7 +2,7 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Transaction;
-use cortado_protocol::catalog::{Commit, Lease, Name};
+use cortado_protocol::catalog::{Commit, Lease, Name, Note};
 use cortado_protocol::outbox::Fence;
 use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
@@ -85,6 +85,8 @@ pub enum Change {
         /// Their part.
         part: JobId,
     },
+    /// Records a change that no commit has made.
+    Note(Box<Note>),
 }
 
 /// Why a change has no effect.
@@ -123,6 +125,9 @@ pub enum Conflict {
     /// There are so many streams and views.
     #[error("a cluster has at most {0} streams and materialized views; drop some")]
     Crowded(usize),
+    /// The notes wait for their move into a table.
+    #[error("the record of changes is behind: try again")]
+    Behind,
     /// A snapshot has the load.
     #[error(
         "a snapshot has the rows of the load {0}; remove them from their table with DELETE or DROP TABLE, or drop the snapshot first"

@@ -1,7 +1,7 @@
 //! The file and the messages of a replica keep their bytes (`tests/golden`).
 
 use cortado_protocol::catalog::{
-    Access, Commit, Counters, Edit, Fate, Heading, Keys, Lease, Name, NameId, NameState,
+    Access, Commit, Counters, Edit, Fate, Heading, Keys, Lease, Name, NameId, NameState, Note,
     ObjectKind, StreamEdit, Stripes, Transaction, Verdict,
 };
 use cortado_protocol::outbox::{self, Fence, StoredEvents};
@@ -209,7 +209,7 @@ fn outboxes(golden: &mut Golden) {
             keys,
             streams: [(stream, edit)].into(),
             is_leased: true,
-            only_reserves: false,
+            ..Transaction::default()
         };
         Change::Transact { transaction: transaction.into(), client: Some("ci".into()) }
     };
@@ -224,6 +224,9 @@ fn outboxes(golden: &mut Golden) {
         let transaction = Transaction { keys, only_reserves: true, ..commit.into() };
         all.push(Change::Transact { transaction: transaction.into(), client: None });
     }
+    let [author, action, object, detail] =
+        ["ci", "DROP TABLE", "t", "DROP TABLE t"].map(str::to_owned);
+    all.push(Change::Note(Note { id: 1, author, unix_ms: 2, action, object, detail }.into()));
     let mut state = State::default();
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);

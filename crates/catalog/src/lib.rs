@@ -33,6 +33,7 @@ mod leader;
 mod leases;
 mod log;
 mod message;
+mod notes;
 mod outbox;
 mod replica;
 mod requests;

@@ -16,7 +16,9 @@ mod writers;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Fate, Lease, NameId, NameState, Object, Verdict};
+use cortado_protocol::catalog::{
+    Fate, Lease, NameId, NameState, NotePage, Object, RIGHTS, Verdict,
+};
 use cortado_protocol::part::PartId;
 use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
@@ -25,6 +27,7 @@ use crate::change::{Change, Conflict};
 use crate::entries::Entries;
 use crate::entry::{NameEntry, Reservation};
 use crate::leases::{Leases, PERIODS};
+use crate::notes::Notes;
 use crate::outbox::StreamOutbox;
 use crate::reservations::Reservations;
 use crate::writes::Writes;
@@ -38,7 +41,7 @@ const LIST_BYTES: usize = 128 << 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct State {
-    /// `encoding` writes this field and the next four.
+    /// `encoding` writes this field and the next five.
     #[serde(skip)]
     version: u64,
     #[serde(skip)]
@@ -49,6 +52,8 @@ pub struct State {
     purged: u64,
     #[serde(skip)]
     reservations: Reservations,
+    #[serde(skip)]
+    notes: Notes,
     objects: Entries,
     names: BTreeMap<NameId, NameEntry>,
     /// The last version that has created, renamed, redefined or dropped an object.
@@ -149,6 +154,25 @@ impl State {
         self.recovered
     }
 
+    /// The notes that no table has yet, without so many of the first.
+    #[must_use]
+    pub fn notes(&self, from: usize) -> NotePage {
+        self.notes.page(from)
+    }
+
+    /// The name of an object.
+    #[must_use]
+    pub fn name_of(&self, object: JobId) -> Option<&str> {
+        Some(&self.objects.get(&object)?.named.name)
+    }
+
+    /// The definition of the object with the schemas, the roles and the grants.
+    #[must_use]
+    pub fn rights(&self) -> Option<&str> {
+        let found = self.objects.values().find(|entry| entry.named.owner == RIGHTS.0)?;
+        Some(&found.content.definition)
+    }
+
     /// The objects of some owners, ordered by name. The `wanted` ones have their contents, and so have some that
     /// follow the last of them.
     pub fn list(&self, sees: impl Fn(&str) -> bool, wanted: &[JobId]) -> Vec<Object> {
@@ -222,6 +246,9 @@ impl State {
             Change::FreeUnlisted(version) => !(1..=*version).contains(&self.recovered),
             Change::Reserve { name, is_of_sql } => self.has_reserved(name, *is_of_sql)?,
             Change::Map(map) => map.epoch <= self.map.epoch,
+            Change::Note(note) if self.notes.has(note) => true,
+            Change::Note(_) if self.notes.is_full() => return Err(Conflict::Behind),
+            Change::Note(_) => false,
             Change::Report(names) => !names.iter().any(|name| self.is_news(name)),
         })
     }
@@ -250,7 +277,8 @@ impl State {
                 self.forget_oldest_verdict();
             }
             Change::Transact { transaction, client } => {
-                self.decide(transaction, client.as_deref(), client.as_deref());
+                let sharer = client.as_deref().or(transaction.sharer.as_deref());
+                self.decide(transaction, client.as_deref(), sharer);
                 self.forget_unleased_verdicts();
             }
             Change::Fence(stream, fence) => self.raise(*stream, **fence),
@@ -260,6 +288,7 @@ impl State {
             Change::FreeUnlisted(_) => self.recovered = 0,
             Change::Reserve { name, is_of_sql } => self.reserve(name, *is_of_sql),
             Change::Map(map) => self.map.clone_from(map),
+            Change::Note(note) => self.notes.add(self.version, note),
             Change::Report(names) => names.iter().for_each(|name| self.report(name)),
         }
     }

@@ -292,7 +292,7 @@ impl Core {
 
     /// A client of this node sends a request.
     fn on_request(&mut self, ticket: u64, asked: Asked) {
-        if let Err(refused) = asked.caller.may(asked.request.right()) {
+        if let Err(refused) = asked.caller.may_send(&asked.request) {
             return self.out.reply(ticket, ClientResponse::Error(refused));
         }
         self.lead_request(ticket, asked);
@@ -325,7 +325,10 @@ impl Core {
                 self.out.reply(ticket, ClientResponse::Error(outdated()))
             }
             // The shell answers these itself.
-            ClientRequest::Upload(_) | ClientRequest::Log { .. } | ClientRequest::Chaos(_) => {
+            ClientRequest::Upload(_)
+            | ClientRequest::Session
+            | ClientRequest::Log { .. }
+            | ClientRequest::Chaos(_) => {
                 let message = "not a request for the core";
                 self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
             }

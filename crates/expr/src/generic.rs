@@ -20,10 +20,11 @@ pub struct Parameters {
 }
 
 impl Parameters {
-    /// The places of `now()`, of the load of new rows, and of `$1`.
+    /// The places of `now()`, of the load of new rows, of `token_subject()`, and of `$1`.
     pub const NOW: usize = 0;
     pub const LOAD: usize = 1;
-    pub const FIRST: usize = 2;
+    pub const SUBJECT: usize = 2;
+    pub const FIRST: usize = 3;
 
     pub fn push(&mut self, value: Option<Cell<'_>>, ty: Type) {
         let op = match value {

@@ -118,7 +118,8 @@ static ENTRIES: &[Entry] = &[
     bound("current_database current_catalog", |c, name, args| {
         c.fact(name, args, |_| "cortado".into())
     }),
-    bound("current_schema", |c, name, args| c.fact(name, args, |_| "public".into())),
+    bound("current_schema", |c, name, args| c.current_schema(name, args)),
+    bound("token_subject", |c, name, args| c.subject(name, args)),
     bound("version", |c, name, args| {
         c.fact(name, args, |mut context| {
             format!("PostgreSQL {}", context.variables.remove("server_version").unwrap_or_default())

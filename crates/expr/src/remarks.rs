@@ -19,6 +19,8 @@ pub struct Remarks {
     pub needs_context: bool,
     /// Whether the plan is to hold for all values of its [parameters](crate::Parameters).
     pub is_generic: bool,
+    /// Whether `token_subject()` is one of them. Otherwise it is null.
+    pub has_subject: bool,
     /// The number of those that are given.
     pub given: usize,
     /// Those that follow: the place of a text that is compared with a column, and the type of that column.

@@ -6,14 +6,15 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Query, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::JobId;
+use cortado_protocol::rights::Caller;
 use cortado_report::Events;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use utoipa::IntoParams;
 
 use crate::answer::{Answer, Problem, Refused};
-use crate::names::find;
+use crate::names::{Purpose, find};
 use crate::site::Site;
 use crate::streams::{plan, seen_streams, status_of};
 
@@ -42,22 +43,16 @@ pub(crate) async fn data(
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;
-    let question = format!("data {}", wanted.stream.as_deref().unwrap_or_default());
-    let question = site.question(&question, &caller);
-    let ask = newest_windows(Arc::clone(&site), caller, wanted.stream);
-    site.answer(&question, &headers, ask).await
-}
-
-async fn newest_windows(
-    site: Arc<Site>,
-    caller: Caller,
-    wanted: Option<String>,
-) -> Result<Answer, Refused> {
-    let name = match wanted {
+    let name = match wanted.stream {
         Some(name) => name,
         None => default_stream(&site, &caller).await?,
     };
-    let job = find(&site, &caller, &name, Right::Look).await?;
+    let job = find(&site, &caller, &name, Purpose::Look).await?;
+    let question = format!("data {job} {name}");
+    site.answer(&question, &headers, newest_windows(Arc::clone(&site), name, job)).await
+}
+
+async fn newest_windows(site: Arc<Site>, name: String, job: JobId) -> Result<Answer, Refused> {
     let plan = plan(&site, job).await?;
     let none = || Refused::not_found("this stream has no windows");
     let output = plan.window_outputs().next().ok_or_else(none)?.to_owned();

@@ -121,7 +121,7 @@ fn check(
                        node's configuration may send SQL";
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
     }
-    let reader = || (Caller::new("", Role::Reader), Shown(None));
+    let reader = || (Caller::new("", Role::Reader), Shown::default());
     // A browser's question before a page shows a token has none.
     if request.method() == Method::OPTIONS {
         return Ok(reader());
@@ -132,6 +132,7 @@ fn check(
         if !posts_events(request) {
             caller.may(Right::Any)?;
         }
+        check_member(&caller, &token, request.uri().path())?;
         return Ok((caller, token));
     }
     // The browser may run on this node's machine, where programs need no token.
@@ -165,6 +166,34 @@ fn check(
     Err(Refused::new(StatusCode::UNAUTHORIZED, message))
 }
 
+/// Keeps members to the paths that look at grants, and to what the page needs to find a node.
+fn check_member(caller: &Caller, token: &Shown, path: &str) -> Result<(), Refused> {
+    const PATHS: [&str; 10] = [
+        "/",
+        "/data",
+        "/healthz",
+        "/readyz",
+        "/version",
+        "/api/v1/nodes",
+        "/api/v1/openapi.json",
+        "/api/v1/sql",
+        "/api/v1/streams",
+        "/api/v1/tokens",
+    ];
+    if token.claim.is_some() && path != "/api/v1/sql" {
+        return Err(Refused::new(
+            StatusCode::FORBIDDEN,
+            "a derived token only queries, by POST /api/v1/sql",
+        ));
+    }
+    let is_open = PATHS.contains(&path)
+        || ["/api/v1/streams/", "/page/"].iter().any(|start| path.starts_with(start));
+    if caller.role == Role::Member && !is_open {
+        caller.may(Right::Look)?;
+    }
+    Ok(())
+}
+
 fn posts_events(request: &Request) -> bool {
     let name = request.uri().path().strip_prefix("/api/v1/streams/");
     let name = name.and_then(|rest| rest.strip_suffix("/events"));
@@ -179,7 +208,7 @@ fn holder(site: &Site, headers: &HeaderMap) -> Result<(Caller, Shown), Refused> 
         scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
     });
     let holder = token.map(|token| site.holder(token)).transpose()?.flatten();
-    holder.map(|(id, caller)| (caller, Shown(Some(id)))).ok_or_else(|| {
+    holder.ok_or_else(|| {
         Refused::new(
             StatusCode::UNAUTHORIZED,
             "this is no token of this cluster, or it was revoked or has expired; `cortado init token` makes one",

@@ -58,7 +58,7 @@ pub(crate) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Listing<ListedJ
 /// Checks whether the caller may look at a job. Readers share answers; clients see only their own
 /// jobs.
 async fn look(site: &Site, caller: &Caller, job: JobId) -> Result<(), Refused> {
-    if caller.role == Role::Client {
+    if !matches!(caller.role, Role::Admin | Role::Reader) {
         let owner = status(site, job).await?.owner;
         caller.may_with(Right::Look, &owner)?;
     }

@@ -1,5 +1,6 @@
 //! The HTTP API of a node: the live page, the same reports as `cortado … --json`, SQL, datasets, events and the
-//! outputs of streams. It also listens on the PostgreSQL port, which shares the tokens and limits of SQL over HTTP.
+//! outputs of streams. It also listens on the PostgreSQL port, which shares the tokens and limits of SQL over HTTP,
+//! and runs the [`Sessions`] of clients under the same limits.
 //!
 //! It sends the same requests as any client, and only to its own node. What it needs from that node is handed in:
 //! [`Config`] and [`Monitor`] at the start, and [`Started`] once the node has read its log.
@@ -13,9 +14,11 @@
 mod answer;
 mod body;
 mod cache;
+mod claim;
 mod cluster;
 mod data;
 mod datasets;
+mod derived;
 mod feed;
 mod feeds;
 mod guard;
@@ -30,6 +33,7 @@ mod publish;
 mod publisher;
 mod publishers;
 mod reader;
+mod relay;
 mod request_id;
 mod rollups;
 mod routes;
@@ -59,6 +63,7 @@ use datasets::cleanup::clean_up;
 pub use datasets::reading::{READ_DATASET, read_dataset};
 pub use metrics::sheet::{Sheet, Value};
 pub use node::{Config, Metrics, Monitor, Readers, Started};
+pub use relay::{Opened, Sessions};
 use site::Site;
 use sql::abandoned;
 pub use tls::{Certificate, CertificateError};
@@ -135,7 +140,7 @@ impl Http {
         Ok(Self { site, addr, stopping, runtime: handle, thread: Some(thread) })
     }
 
-    /// The address of HTTP, with the real port; `None` if there is only the PostgreSQL port.
+    /// The address of HTTP, with the real port; `None` without that port.
     #[must_use]
     pub fn local_addr(&self) -> Option<SocketAddr> {
         self.addr
@@ -145,6 +150,12 @@ impl Http {
     #[must_use]
     pub fn page(&self) -> Option<String> {
         self.addr.map(|addr| format!("{}://{addr}/", self.site.scheme()))
+    }
+
+    /// Runs the statements that `cortado sql` leaves to this node.
+    #[must_use]
+    pub fn sessions(&self) -> Sessions {
+        Sessions(Arc::clone(&self.site))
     }
 
     /// From now on, all requests are answered.

@@ -1,7 +1,7 @@
 //! Finds a stream by its name.
 //!
 //! The list of jobs is cached, and a name may have got a new stream since. So no request is refused by the cached
-//! list alone.
+//! list alone. What the role of a caller does not allow, a grant may: the catalog is asked about that for each request.
 
 use std::sync::Arc;
 
@@ -10,12 +10,14 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
+use cortado_engine::sql::Privileges;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::listing::Listing;
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_report::{newest, of_name};
+use cortado_session::{Options, OwnFiles, Session, StreamRights};
 
 use crate::answer::Refused;
 use crate::jobs;
@@ -24,20 +26,29 @@ use crate::site::Site;
 /// Who asks for a stream.
 #[derive(Clone, Copy)]
 pub(crate) enum Asker<'c> {
-    /// A caller that needs this right to it. A client may leave its own name out of the stream's.
-    Caller(&'c Caller, Right),
+    /// A caller with its purpose. A client may leave its own name out of the stream's.
+    Caller(&'c Caller, Purpose<'c>),
     /// A publisher whose token has exactly this name.
     Publisher,
 }
 
-/// The job of a stream, if the caller has this right to it.
+/// What a caller wants of a stream.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose<'p> {
+    Post,
+    /// To read its status, its metrics or a dead letter.
+    Look,
+    Output(&'p str),
+}
+
+/// The job of a stream, if the caller may use it so.
 pub(crate) async fn find(
     site: &Arc<Site>,
     caller: &Caller,
     name: &str,
-    right: Right,
+    purpose: Purpose<'_>,
 ) -> Result<JobId, Refused> {
-    Ok(listed(site, Asker::Caller(caller, right), name).await?.job)
+    Ok(listed(site, Asker::Caller(caller, purpose), name).await?.job)
 }
 
 /// The stream with a name.
@@ -52,13 +63,72 @@ pub(crate) async fn listed(
     }
 }
 
-/// The same, by a fresh list.
+/// The same, by a fresh list or by the present grants.
 pub(crate) async fn listed_now(
     site: &Arc<Site>,
     asker: Asker<'_>,
     name: &str,
 ) -> Result<ListedJob, Refused> {
-    pick(&*jobs::fresh_states(site).await?, asker, name)
+    let is_refused = |picked: &Result<_, Refused>| {
+        picked.as_ref().is_err_and(|why| why.status() == StatusCode::FORBIDDEN)
+    };
+    let is_likely =
+        name.contains('.') || is_refused(&pick(&*jobs::states(site).await?, asker, name));
+    if is_likely && let Some(stream) = granted(site, asker, name).await? {
+        return Ok(stream);
+    }
+    let picked = pick(&*jobs::fresh_states(site).await?, asker, name);
+    if !is_refused(&picked) {
+        return picked;
+    }
+    match (granted(site, asker, name).await?, asker) {
+        (Some(stream), _) => Ok(stream),
+        (None, Asker::Caller(Caller { role: Role::Member, .. }, _)) => Err(no_stream(name)),
+        (None, _) => picked,
+    }
+}
+
+/// What the present grants give a caller.
+pub(crate) async fn rights_of(site: &Site, caller: &Caller) -> Result<StreamRights, Refused> {
+    let port = Arc::new(site.inside()?.acting_as(caller.clone()).for_session());
+    let mut session =
+        Session::new(port, Arc::new(OwnFiles), Arc::clone(&site.shared), Options::default());
+    Ok(session.stream_rights().await.map_err(ClientError::from)?)
+}
+
+/// The stream that schemas and grants give a name.
+async fn granted(
+    site: &Arc<Site>,
+    asker: Asker<'_>,
+    name: &str,
+) -> Result<Option<ListedJob>, Refused> {
+    let job = match asker {
+        Asker::Publisher => {
+            Ok(rights_of(site, &Caller::new("", Role::Reader)).await?.in_schema(name))
+        }
+        Asker::Caller(caller, purpose) => {
+            let rights = rights_of(site, caller).await?;
+            match purpose {
+                Purpose::Post => rights.stream(name, Privileges::INSERT),
+                Purpose::Look => rights.stream(name, Privileges::SELECT),
+                Purpose::Output(output) => rights.output(name, output),
+            }
+        }
+    };
+    let Some(job) = job.map_err(ClientError::from)? else { return Ok(None) };
+    let among =
+        |all: Arc<Listing<ListedJob>>| all.jobs.iter().find(|listed| listed.job == job).cloned();
+    let listed = match among(jobs::states(site).await?) {
+        Some(listed) if listed.state == JobState::Running => Some(listed),
+        _ => among(jobs::fresh_states(site).await?),
+    };
+    let later =
+        || ClientError::unavailable(format!("no node that has the stream '{name}' answers"));
+    Ok(Some(listed.ok_or_else(later)?))
+}
+
+fn no_stream(name: &str) -> Refused {
+    Refused::not_found(format!("there is no stream '{name}'"))
 }
 
 fn pick(all: &Listing<ListedJob>, asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
@@ -72,9 +142,9 @@ fn pick(all: &Listing<ListedJob>, asker: Asker<'_>, name: &str) -> Result<Listed
     {
         return Err(ClientError::unavailable(gap.clone()).into());
     }
-    let stream =
-        stream.ok_or_else(|| Refused::not_found(format!("there is no stream '{name}'")))?;
-    if let Asker::Caller(caller, right) = asker {
+    let stream = stream.ok_or_else(|| no_stream(name))?;
+    if let Asker::Caller(caller, purpose) = asker {
+        let right = if matches!(purpose, Purpose::Post) { Right::Change } else { Right::Look };
         caller.may_with(right, &stream.owner)?;
     }
     Ok(stream.clone())

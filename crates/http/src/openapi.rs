@@ -10,7 +10,7 @@ use utoipa::{Modify, OpenApi};
 use crate::answer::{Answer, JSON};
 use crate::datasets::{files, submission, tus};
 use crate::sql::statements;
-use crate::{cluster, data, jobs, metrics, publish, streams};
+use crate::{cluster, data, derived, jobs, metrics, publish, streams};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -31,6 +31,7 @@ use crate::{cluster, data, jobs, metrics, publish, streams};
         jobs::rejects,
         jobs::result,
         statements::sql,
+        derived::derive,
         files::all,
         files::one,
         files::delete,

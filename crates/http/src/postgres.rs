@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
+use cortado_engine::sql::SqlState;
 use cortado_postgres::{Connection, Credential, Failure, Held, Host, Login, Tokens, greet};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_sdk::Error;
@@ -12,12 +12,10 @@ use futures_util::FutureExt;
 use tokio::net::TcpStream;
 
 use crate::answer::Refused;
-use crate::body::BODY_BYTES;
 use crate::site::{Shown, Site, valid_token};
-use crate::sql::permits::RequestPermit;
-use crate::sql::port::{session_of, too_busy};
-use crate::sql::request::{BRIEF_BYTES, SQL_BYTES};
-use crate::sql::running::log_if_slow;
+use crate::sql::permits::{Account, RequestPermit};
+use crate::sql::port::{beyond_share, make_room, script_of, session_of};
+use crate::sql::running::note_end;
 use crate::sql::threads;
 
 /// A client that has logged in.
@@ -57,10 +55,6 @@ fn starting(refused: Refused) -> Failure {
     Failure::fatal(SqlState::STARTING, refused.into_message())
 }
 
-fn beyond_share(refused: Refused) -> Error {
-    Error::coded(SqlState::LIMIT, refused.into_message())
-}
-
 /// The tokens with which a user may log in.
 fn tokens_of(site: &Site, user: &str) -> Result<Tokens, Failure> {
     let access = site
@@ -74,19 +68,19 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
     let holder = match &login.credential {
         Credential::Password(token) => site.holder(token),
         Credential::Proved(id) => site.access().map(|access| {
-            valid_token(&access, *id).map(|token| (*id, Caller::new(&*token.name, token.role)))
+            let shown = Shown { id: Some(*id), claim: None };
+            valid_token(&access, *id).map(|token| (Caller::new(&*token.name, token.role), shown))
         }),
     };
-    let (id, caller) = holder
+    let (caller, token) = holder
         .map_err(starting)?
-        .filter(|(_, caller)| caller.name == login.user)
+        .filter(|(caller, token)| caller.name == login.user && token.claim.is_none())
         .ok_or_else(Failure::wrong_password)?;
     caller.may(Right::Any).map_err(|refusal| Failure::fatal(SqlState::LOGIN, refusal.message))?;
-    let permit = Arc::new(site.permits.idle(&caller.name));
+    let permit = Arc::new(site.permits.idle(Account::of(&caller.name)));
     let session = session_of(site, &caller, None, &permit, Options::default())
         .map_err(|problem| starting(problem.into()))?;
-    let (site, token) = (Arc::clone(site), Shown(Some(id)));
-    Ok((Arc::new(Client { site, caller, token, permit }), session))
+    Ok((Arc::new(Client { site: Arc::clone(site), caller, token, permit }), session))
 }
 
 impl Client {
@@ -96,7 +90,7 @@ impl Client {
     ) -> Result<T, Failure> {
         tokio::select! {
             biased;
-            is_revoked = self.site.until_revoked(self.token) => {
+            is_revoked = self.site.until_revoked(&self.token) => {
                 let why = if is_revoked { "the token was revoked, or has expired" } else { "the node stops" };
                 Err(Failure::fatal(SqlState::SHUTDOWN, why))
             }
@@ -118,27 +112,11 @@ impl Client {
 
 impl Host for Client {
     fn script(&self, text: &str) -> Result<Script, Error> {
-        if text.len() > SQL_BYTES && bytes_beside_rows(text) > SQL_BYTES {
-            return Err(Error::BadInput(SqlState::LIMIT.with("a query has at most 128 KiB, beside the rows of INSERT … VALUES; send its statements one by one")));
-        }
-        let script = self.site.shared.script(text)?;
-        if script.statements().iter().any(Statement::is_change) {
-            self.caller.may(Right::Submit)?;
-        }
-        Ok(script)
+        script_of(&self.site, &self.caller, text)
     }
 
     fn make_room(&self, bytes: usize) -> Reply<'_, ()> {
-        Box::pin(async move {
-            if bytes > BODY_BYTES {
-                self.caller.may(Right::Change)?;
-                self.permit.upload().await.map_err(too_busy)?;
-            }
-            if bytes > BRIEF_BYTES {
-                self.permit.enter_slow_queue().await.map_err(too_busy)?;
-            }
-            Ok(())
-        })
+        Box::pin(make_room(&self.permit, &self.caller, bytes))
     }
 
     fn hold(&self, bytes: usize) -> Result<Held, Error> {
@@ -151,9 +129,6 @@ impl Host for Client {
     }
 
     fn ran(&self, script: &Script, at: usize, took: Duration, error: Option<&Error>) {
-        log_if_slow(&self.site, &self.caller, script, at, took, None, error);
-        if script.statements()[at].is_change() {
-            self.site.cache.job_changed();
-        }
+        note_end(&self.site, &self.caller, script, at, took, None, error);
     }
 }

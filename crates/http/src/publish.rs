@@ -25,7 +25,7 @@ use utoipa::IntoParams;
 use crate::answer::{Answer, Problem, Refused};
 use crate::body::{self, BODY_BYTES, BODY_TIME};
 use crate::guard::Holder;
-use crate::names::{self, Asker};
+use crate::names::{self, Asker, Purpose};
 use crate::publisher::StreamPort;
 use crate::publishers::{Place, Route, Size};
 use crate::request_id::Routine;
@@ -94,7 +94,7 @@ pub(crate) async fn events(
 ) -> Result<Response, Refused> {
     let receipt = async {
         let Holder(caller) = holder?;
-        if caller.role == Role::Publisher && !site.may_post(token, &name) {
+        if caller.role == Role::Publisher && !site.may_post(&token, &name) {
             let message = "this token does not post to a stream of this name: `cortado tokens` shows its streams";
             return Err(Refused::new(StatusCode::FORBIDDEN, message));
         }
@@ -124,7 +124,7 @@ impl Request<'_> {
     async fn publish(&self, name: &str, len: usize, body: &mut Body) -> Result<Receipt, Refused> {
         let asker = match self.caller.role {
             Role::Publisher => Asker::Publisher,
-            _ => Asker::Caller(self.caller, Right::Change),
+            _ => Asker::Caller(self.caller, Purpose::Post),
         };
         let stream = names::listed(self.site, asker, name).await?;
         if len > self.site.config.events_bytes {
@@ -159,9 +159,10 @@ impl Request<'_> {
     }
 
     async fn route(&self, stream: &ListedJob) -> Result<Route, Refused> {
-        let acts_as = match self.caller.role {
-            Role::Publisher => Caller::new(&*stream.owner, Role::Client),
-            _ => self.caller.clone(),
+        // The nodes know neither grants nor the streams of a publisher.
+        let acts_as = match self.caller.may_with(Right::Change, &stream.owner) {
+            Ok(()) => self.caller.clone(),
+            Err(_) => Caller::new(&*stream.owner, Role::Client),
         };
         Ok(Route {
             port: StreamPort { inside: self.site.inside()?.acting_as(acts_as), job: stream.job },

@@ -14,7 +14,7 @@ use crate::names::again_if_replaced;
 use crate::request_id::identify;
 use crate::site::Site;
 use crate::sql::statements;
-use crate::{cluster, data, jobs, metrics, openapi, page, publish, streams};
+use crate::{cluster, data, derived, jobs, metrics, openapi, page, publish, streams};
 
 pub(crate) fn router(site: Arc<Site>) -> Router {
     Router::new()
@@ -34,6 +34,7 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/v1/jobs/{id}/rejects", get(jobs::rejects))
         .route("/api/v1/jobs/{id}/results/{file}", get(jobs::result))
         .route("/api/v1/sql", post(statements::sql))
+        .route("/api/v1/tokens", post(derived::derive))
         .route("/api/v1/datasets", get(files::all))
         .route(
             "/api/v1/datasets/{name}",

@@ -23,6 +23,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::answer::{Answer, Refused};
 use crate::cache::{Cache, SHORT};
+use crate::claim::Claim;
 use crate::datasets::store::Datasets;
 use crate::feeds::Feeds;
 use crate::metrics::meters::Meters;
@@ -39,9 +40,20 @@ const GREETING: Duration = Duration::from_secs(2);
 /// How often a connection whose token expires looks at the clock.
 const CLOCK_CHECK: Duration = Duration::from_secs(10);
 
-/// The id of the token that a request shows, if it shows one.
-#[derive(Clone, Copy)]
-pub(crate) struct Shown(pub(crate) Option<u64>);
+/// The token that a request shows, if it shows one.
+#[derive(Clone, Default)]
+pub(crate) struct Shown {
+    /// Its id, or that of its parent.
+    pub(crate) id: Option<u64>,
+    /// What it says, if it is derived.
+    pub(crate) claim: Option<Arc<Claim>>,
+}
+
+impl Shown {
+    pub(crate) fn subject(&self) -> Option<&str> {
+        self.claim.as_ref().map(|claim| &*claim.subject)
+    }
+}
 
 /// The node, once it has read its log.
 struct Start {
@@ -140,6 +152,7 @@ impl Site {
     pub(crate) fn question(&self, question: &str, caller: &Caller) -> String {
         match caller.role {
             Role::Client => format!("{question} of {}", caller.name),
+            Role::Member => format!("{question} of the member {}", caller.name),
             Role::Publisher => format!("{question} of a publisher"),
             Role::Reader | Role::Admin => question.to_owned(),
         }
@@ -163,8 +176,8 @@ impl Site {
             .ok_or_else(|| Refused::new(StatusCode::SERVICE_UNAVAILABLE, message))
     }
 
-    /// The caller with this token, and the token's id; `None` if the token is not valid.
-    pub(crate) fn holder(&self, token: &str) -> Result<Option<(u64, Caller)>, Refused> {
+    /// The caller with this token; `None` if the token is not valid.
+    pub(crate) fn holder(&self, token: &str) -> Result<Option<(Caller, Shown)>, Refused> {
         let parts = token.strip_prefix("cortado_").and_then(|rest| rest.split_once('_'));
         let parts =
             parts.and_then(|(id, secret)| Some((u64::from_str_radix(id, 16).ok()?, secret)));
@@ -172,29 +185,34 @@ impl Site {
         let holder = || {
             let (id, secret) = parts?;
             let known = valid_token(&access, id)?;
-            let shown = digest(&SHA256, secret.as_bytes());
-            // Compares the hash of a random secret, so the time of the comparison reveals nothing
-            // useful.
-            let is_right = shown.as_ref() == known.hash;
-            is_right.then(|| (id, Caller::new(&*known.name, known.role)))
+            // Compares the hash of a random secret, so the time of the comparison reveals nothing useful.
+            let claim = match digest(&SHA256, secret.as_bytes()).as_ref() == known.hash {
+                true => None,
+                false => Some(Arc::new(Claim::verified(secret, known).filter(|claim| {
+                    known.role == Role::Member && time_until(claim.expires_ms).is_some()
+                })?)),
+            };
+            Some((Caller::new(&*known.name, known.role), Shown { id: Some(id), claim }))
         };
         Ok(holder())
     }
 
     /// Whether a token with the role publisher names this stream.
-    pub(crate) fn may_post(&self, Shown(token): Shown, stream: &str) -> bool {
-        let Some((id, parts)) = token.zip(self.parts()) else { return false };
+    pub(crate) fn may_post(&self, token: &Shown, stream: &str) -> bool {
+        let Some((id, parts)) = token.id.zip(self.parts()) else { return false };
         let access = parts.access.borrow();
         access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
     }
 
     /// Ends when a token is revoked or expires; never without one. Returns false if the node stops first.
-    pub(crate) async fn until_revoked(&self, Shown(token): Shown) -> bool {
-        let (Some(id), Some(started)) = (token, self.parts()) else {
+    pub(crate) async fn until_revoked(&self, token: &Shown) -> bool {
+        let (Some(id), Some(started)) = (token.id, self.parts()) else {
             return std::future::pending().await;
         };
         let mut access = started.access.clone();
         let expiry = access.borrow().expiries().get(&id).copied();
+        let expiry =
+            expiry.into_iter().chain(token.claim.as_ref().map(|claim| claim.expires_ms)).min();
         let expired = async |unix_ms| {
             // The clock may be set meanwhile.
             while let Some(left) = time_until(unix_ms) {

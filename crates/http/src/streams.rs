@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
@@ -12,10 +13,13 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::job::ListedJob;
+use cortado_protocol::listing::Listing;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{Cursor, Place, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
 use cortado_report::{MetricFilter, News, Stream, StreamName, latest_metrics, object_of};
+use cortado_session::GrantedStream;
 use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -24,7 +28,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::answer::{Answer, Problem, Refused};
 use crate::feed::{Item, Sent, latest, rows};
-use crate::names::find;
+use crate::names::{Purpose, find, rights_of};
 use crate::reader::Reader;
 use crate::site::{Shown, Site};
 use crate::{cache, jobs};
@@ -33,6 +37,9 @@ use crate::{cache, jobs};
 const ENDED: &str = "ended";
 /// The number of output batches behind a reader's cursor that were retired before it has read them.
 const GONE_BATCHES: HeaderName = HeaderName::from_static("cortado-gone-batches");
+
+/// How often a client or a member that follows an output has its right checked again.
+const RECHECK: Duration = Duration::from_secs(1);
 
 /// The plan of a stream.
 pub(crate) async fn plan(site: &Arc<Site>, job: JobId) -> Result<Arc<StreamPlan>, Refused> {
@@ -99,12 +106,46 @@ pub(crate) async fn streams(
             (stream.outputs, stream.views) =
                 outputs(&owned_site, stream.job).await.unwrap_or_default();
         }
+        all.extend(granted_streams(&owned_site, &caller, &all).await);
+        all.sort_by(|a, b| a.stream.cmp(&b.stream));
         Ok(Answer::json(&all))
     };
     site.answer(&question, &headers, ask).await
 }
 
-/// The streams that the caller may look at.
+/// The streams that only grants show to a caller, with the outputs that it may read. Without a catalog there are none.
+async fn granted_streams(
+    site: &Arc<Site>,
+    caller: &Caller,
+    seen: &[StreamName],
+) -> Vec<StreamName> {
+    let mut all = Vec::new();
+    if !matches!(caller.role, Role::Client | Role::Member) {
+        return all;
+    }
+    let (Ok(rights), Ok(jobs)) = (rights_of(site, caller).await, jobs::states(site).await) else {
+        return all;
+    };
+    for GrantedStream { job, name, is_readable, views } in rights.streams() {
+        let is_new = seen.iter().all(|own| own.job != job);
+        let Some(listed) = jobs.jobs.iter().find(|listed| is_new && listed.job == job) else {
+            continue;
+        };
+        let (mut outputs, known) = outputs(site, job).await.unwrap_or_default();
+        let is_view = |output| known.iter().flatten().any(|view| *view == output);
+        outputs.retain(|output| views.contains(output) || is_readable && !is_view(output.clone()));
+        all.push(StreamName {
+            stream: name,
+            job,
+            state: listed.state.name(),
+            outputs,
+            views: known.map(|_| views),
+        });
+    }
+    all
+}
+
+/// The streams that the caller's role lets it look at.
 pub(crate) async fn seen_streams(
     site: &Arc<Site>,
     caller: &Caller,
@@ -130,7 +171,7 @@ pub(crate) async fn status(
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let job = find(&site, &caller, &name, Right::Look).await?;
+    let job = find(&site, &caller, &name, Purpose::Look).await?;
     let owned_site = Arc::clone(&site);
     let ask = async move {
         let stream = Stream::new(&name, job, &status_of(&owned_site, job).await?);
@@ -172,7 +213,7 @@ pub(crate) async fn metrics(
 ) -> Result<Response, Refused> {
     let Query(MetricsQuery { region, date, source }) =
         wanted.map_err(|error| Refused::bad(error.body_text()))?;
-    let job = find(&site, &caller, &name, Right::Look).await?;
+    let job = find(&site, &caller, &name, Purpose::Look).await?;
     let ask = metric_rows(Arc::clone(&site), job);
     let all = site.cache.metrics.get(&job.to_string(), cache::SHORT, ask).await?;
     let fields = [("region", region), ("date", date)];
@@ -232,7 +273,7 @@ pub(crate) async fn dead(
     Path((name, id)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let job = find(&site, &caller, &name, Right::Look).await?;
+    let job = find(&site, &caller, &name, Purpose::Look).await?;
     let place = Place::from_text(&id);
     let place =
         place.ok_or_else(|| Refused::not_found(format!("there is no dead letter '{id}'")))?;
@@ -285,7 +326,7 @@ pub(crate) async fn output(
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let Query(from) = from.map_err(|error| Refused::bad(error.body_text()))?;
-    let job = find(&site, &caller, &name, Right::Look).await?;
+    let job = find(&site, &caller, &name, Purpose::Output(&output)).await?;
     let (outputs, _) = outputs(&site, job).await?;
     if !outputs.contains(&output) {
         let names = outputs.join(", ");
@@ -307,7 +348,14 @@ pub(crate) async fn output(
     let accepts =
         |value: &HeaderValue| value.to_str().is_ok_and(|v| v.contains("text/event-stream"));
     if headers.get_all(ACCEPT).iter().any(accepts) {
-        return live(site, token, job, output, after, from.brief);
+        let (owned_site, followed) = (Arc::clone(&site), output.clone());
+        let revoked = async move {
+            tokio::select! {
+                _ = owned_site.until_revoked(&token) => {}
+                () = until_refused(&owned_site, &caller, (&name, job), &followed) => {}
+            }
+        };
+        return live(&site, revoked, job, output, after, from.brief);
     }
     let has_cursor = after.as_ref().is_some_and(|after| *after != Cursor::default());
     let after = match after {
@@ -317,10 +365,36 @@ pub(crate) async fn output(
     lines(site, job, output, after, has_cursor, from.brief).await
 }
 
-/// Rows as they are published, until the client's token is revoked.
+/// Ends when a caller that needs a grant for an output can't show one any more.
+async fn until_refused(
+    site: &Arc<Site>,
+    caller: &Caller,
+    (name, job): (&str, JobId),
+    output: &str,
+) {
+    let is_own = |all: Arc<Listing<ListedJob>>| {
+        all.jobs.iter().any(|listed| listed.job == job && caller.sees(&listed.owner))
+    };
+    if matches!(caller.role, Role::Admin | Role::Reader)
+        || jobs::states(site).await.is_ok_and(is_own)
+    {
+        return std::future::pending().await;
+    }
+    loop {
+        tokio::time::sleep(RECHECK).await;
+        let found =
+            tokio::time::timeout(5 * RECHECK, find(site, caller, name, Purpose::Output(output)))
+                .await;
+        if !matches!(found, Ok(Ok(found)) if found == job) {
+            return;
+        }
+    }
+}
+
+/// Rows as they are published, until the client's token or grant is `revoked`.
 fn live(
-    site: Arc<Site>,
-    token: Shown,
+    site: &Site,
+    revoked: impl Future<Output = ()> + Send + 'static,
     job: JobId,
     output: String,
     after: Option<Cursor>,
@@ -329,7 +403,6 @@ fn live(
     let inside = site.inside()?;
     let feed = site.feeds.of(inside, job, &output);
     let reader = Reader::new(inside.clone(), job, output, feed, after);
-    let revoked = async move { site.until_revoked(token).await };
     let events = stream::unfold(Some(reader), move |reader| async move {
         let mut reader = reader?;
         let (event, next) = match reader.next().await {

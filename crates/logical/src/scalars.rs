@@ -16,6 +16,10 @@ pub struct Scalars {
     pub program: Program,
     /// By id: a name for messages, and the type.
     columns: Vec<(String, Type)>,
+    /// The columns of the views that hide rows from the caller. Only [leakproof](Self::is_leakproof) conditions pass the projections
+    /// that make these. No materialized view has one.
+    #[serde(skip)]
+    pub barriers: BTreeSet<ColumnId>,
 }
 
 impl Scalars {
@@ -32,6 +36,7 @@ impl Scalars {
         Self {
             program: self.program.with_values(parameters).into_owned(),
             columns: self.columns.clone(),
+            barriers: self.barriers.clone(),
         }
     }
 
@@ -67,6 +72,23 @@ impl Scalars {
     /// Whether there may be a row for which it can't be computed.
     pub fn is_fallible(&self, node: NodeId) -> bool {
         self.program.nodes[node].fallible
+    }
+
+    /// Whether it tells nothing of a row but its value: it can't fail, and takes neither time nor memory that a caller could choose.
+    pub fn is_leakproof(&self, node: NodeId) -> bool {
+        let (mut open, mut seen) = (vec![node], BTreeSet::new());
+        while let Some(node) = open.pop() {
+            fuel::spend(1);
+            match self.op(node) {
+                Op::Call(Function::Relabel | Function::Same, _) => {}
+                Op::Call(..) => return false,
+                _ => {}
+            }
+            open.extend(
+                self.op(node).operands().into_iter().filter(|operand| seen.insert(*operand)),
+            );
+        }
+        !self.is_fallible(node)
     }
 
     /// The column, if the node does nothing but read one.

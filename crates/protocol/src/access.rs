@@ -129,6 +129,7 @@ impl Access {
     pub fn since(&self) -> u32 {
         match (self.scram.is_empty(), self.scopes.is_empty()) {
             _ if !self.expiries.is_empty() => 25,
+            _ if self.tokens().any(|token| token.role == Role::Member) => 25,
             (false, _) => 24,
             (true, false) => 23,
             (true, true) => 22,

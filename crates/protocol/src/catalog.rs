@@ -2,6 +2,7 @@
 
 mod commit;
 mod name;
+mod note;
 mod object;
 mod transaction;
 
@@ -10,7 +11,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::commit::{Commit, Edit, Fate, Heading, Verdict};
+#[doc(hidden)]
+pub use self::name::schema_of;
 pub use self::name::{Name, NameId, NameState};
+#[doc(hidden)]
+pub use self::note::{Note, NotePage};
+#[doc(hidden)]
+pub use self::object::RIGHTS;
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 #[doc(hidden)]
 pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};
@@ -56,6 +63,12 @@ pub enum CatalogRequest {
     /// Ends a transaction. Answered by [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
     #[doc(hidden)]
     Transact(Box<Transaction>),
+    /// Records a change that no commit has made. Sending it again is harmless.
+    #[doc(hidden)]
+    Note(Box<Note>),
+    /// Asks for the notes that no table has yet, without so many of the first.
+    #[doc(hidden)]
+    Notes(u32),
 }
 
 impl CatalogRequest {

@@ -149,6 +149,9 @@ pub enum ClientRequest {
     Entries(EntryRequest),
     /// Submits a stream whose other entries are stored, under the name and the owner that its specification has.
     Restore(Rules, JobSpec, Box<Heritage>),
+    /// Begins a session of SQL at the node. After [`ClientResponse::Accepted`], the stream carries its statements.
+    #[doc(hidden)]
+    Session,
 }
 
 impl ClientRequest {
@@ -188,7 +191,13 @@ impl ClientRequest {
             )
             | Self::Stream(_, StreamRequest::Outbox(_) | StreamRequest::OpenBulk(_))
             | Self::Access(AccessRequest::AddExpiring(..) | AccessRequest::ListExpiring)
-            | Self::Catalog(CatalogRequest::Read { .. } | CatalogRequest::Transact(_)) => 25,
+            | Self::Session
+            | Self::Catalog(
+                CatalogRequest::Read { .. }
+                | CatalogRequest::Transact(_)
+                | CatalogRequest::Note(_)
+                | CatalogRequest::Notes(_),
+            ) => 25,
             Self::Catalog(_)
             | Self::Blocks(_)
             | Self::Keep(_)
@@ -248,6 +257,7 @@ impl ClientRequest {
             | Self::Result { job, .. }
             | Self::Rejects { job, .. } => Some(*job),
             Self::Cluster
+            | Self::Session
             | Self::Jobs { .. }
             | Self::JobStates { .. }
             | Self::Loads { .. }
@@ -319,6 +329,9 @@ pub enum ClientResponse {
     /// What has become of a transaction, and a version of the catalog that includes it.
     #[doc(hidden)]
     Decided(Verdict, u64),
+    /// To [`CatalogRequest::Notes`].
+    #[doc(hidden)]
+    Notes(crate::catalog::NotePage),
 }
 
 /// What one stage of a job has done.

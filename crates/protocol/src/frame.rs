@@ -9,6 +9,8 @@
 //! Both protocols use this layout. This module encodes and decodes messages; the transport reads
 //! them from streams and writes them to streams.
 
+use std::pin::Pin;
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,6 +41,16 @@ pub enum FrameError {
     /// The bytes name a variant or a value that this version does not have. A later version may.
     #[error("message is of an unknown kind")]
     Unknown,
+}
+
+/// One end of a stream of frames without heads. The transport implements it, and sessions use it.
+#[doc(hidden)]
+pub trait Channel: Send + Sync {
+    /// Sends some bytes; false if the other end is gone.
+    fn send(&mut self, piece: Bytes) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;
+
+    /// The next bytes; `None` once the other end is gone. Dropping the future loses none.
+    fn receive(&mut self) -> Pin<Box<dyn Future<Output = Option<Bytes>> + Send + '_>>;
 }
 
 /// Encodes a frame, prefix included.

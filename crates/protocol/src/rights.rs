@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::CatalogRequest;
+use crate::catalog::{CatalogRequest, schema_of};
 use crate::client::{ClientError, ClientRequest};
 use crate::outbox::OutboxRequest;
 use crate::part::BlockRequest;
@@ -26,6 +26,8 @@ pub enum Right {
     Change,
     /// To operate the cluster.
     Operate,
+    /// To send a statement that changes something. Its session checks the privileges.
+    Write,
 }
 
 /// A client, as its certificate or token identifies it.
@@ -52,13 +54,33 @@ impl Caller {
             (_, Role::Publisher) => {
                 Err(self.refused("this token only posts events to its streams"))
             }
-            (Right::Operate, Role::Client | Role::Reader) => {
+            (Right::Operate, Role::Client | Role::Reader | Role::Member) => {
                 Err(self.refused("this takes the role admin"))
             }
-            (Right::Submit | Right::Change, Role::Reader) => {
+            (Right::Submit | Right::Look | Right::Change, Role::Member) => {
+                Err(self.refused("this takes the role client or admin, and no grant gives it"))
+            }
+            (Right::Submit | Right::Change | Right::Write, Role::Reader) => {
                 Err(self.refused("this takes the role client, for what is its own, or admin"))
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Checks a request as far as it depends on the role alone.
+    ///
+    /// # Errors
+    /// A sentence that names the necessary role.
+    #[doc(hidden)]
+    pub fn may_send(&self, request: &ClientRequest) -> Result<(), ClientError> {
+        self.may(match request {
+            ClientRequest::Cluster | ClientRequest::Session => Right::Any,
+            _ if self.role == Role::Member => Right::Look,
+            _ => request.right(),
+        })?;
+        match request.new_name().filter(|_| self.role != Role::Admin).and_then(schema_of) {
+            Some(_) => Err(self.refused("only SQL gives a name in a schema")),
+            None => Ok(()),
         }
     }
 
@@ -115,11 +137,24 @@ impl Caller {
 }
 
 impl ClientRequest {
+    /// The name that it gives to a view, or to a stream that exists.
+    fn new_name(&self) -> Option<&str> {
+        let Self::Stream(_, request) = self else { return None };
+        match request {
+            StreamRequest::Rename(name) => Some(name),
+            StreamRequest::View(ViewRequest::Create(spec)) => Some(&spec.name),
+            StreamRequest::View(
+                ViewRequest::Alter(_, options) | ViewRequest::Replace(_, options, _),
+            ) => options.name.as_deref(),
+            _ => None,
+        }
+    }
+
     /// The right that the request needs. Every new request has to be added here.
     #[must_use]
     pub fn right(&self) -> Right {
         match self {
-            Self::Cluster | Self::Ring | Self::Log { .. } => Right::Any,
+            Self::Cluster | Self::Ring | Self::Log { .. } | Self::Session => Right::Any,
             Self::Jobs { .. } | Self::JobStates { .. } | Self::Loads { .. } => Right::Any,
             // Such a query changes nothing. Its coordinator checks whose it is.
             Self::SubmitUnder(..) | Self::Cancel(_)
@@ -147,9 +182,12 @@ impl ClientRequest {
                 CatalogRequest::Abort(_)
                 | CatalogRequest::Commit(_)
                 | CatalogRequest::Transact(_)
-                | CatalogRequest::Fate(_),
+                | CatalogRequest::Fate(_)
+                | CatalogRequest::Note(_),
             ) => Right::Change,
-            Self::Catalog(CatalogRequest::Recover | CatalogRequest::FreeUnlisted) => Right::Operate,
+            Self::Catalog(
+                CatalogRequest::Recover | CatalogRequest::FreeUnlisted | CatalogRequest::Notes(_),
+            ) => Right::Operate,
             Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::Discard(_) => {
                 Right::Change
             }

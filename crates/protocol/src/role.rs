@@ -17,10 +17,12 @@ pub enum Role {
     Admin,
     /// Posts events to the streams that its token names, and does nothing else. No certificate has this role.
     Publisher,
+    /// Has only what is granted to its name.
+    Member,
 }
 
 impl Role {
-    /// All roles that a certificate can have.
+    /// The roles that need no grants, and that a certificate can have.
     pub const ALL: [Self; 3] = [Self::Client, Self::Reader, Self::Admin];
 
     /// The role as one word.
@@ -31,6 +33,7 @@ impl Role {
             Self::Reader => "reader",
             Self::Admin => "admin",
             Self::Publisher => "publisher",
+            Self::Member => "member",
         }
     }
 }
@@ -43,14 +46,15 @@ impl fmt::Display for Role {
 
 /// The text is not the name of a role.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no role: expected client, reader, admin or publisher")]
+#[error("'{0}' is no role: expected client, reader, admin, member or publisher")]
 pub struct NoRole(String);
 
 impl FromStr for Role {
     type Err = NoRole;
 
     fn from_str(text: &str) -> Result<Self, NoRole> {
-        let role = Self::ALL.into_iter().chain([Self::Publisher]).find(|role| role.name() == text);
+        let mut all = Self::ALL.into_iter().chain([Self::Publisher, Self::Member]);
+        let role = all.find(|role| role.name() == text);
         role.ok_or_else(|| NoRole(text.chars().take(64).collect()))
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_dataset::Known;
+use cortado_protocol::catalog::{CatalogRequest, Note};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobSpec, JobState, JobStatus};
@@ -14,7 +15,7 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::{Error, Observer, Progress};
 
@@ -22,6 +23,9 @@ use crate::{Error, Observer, Progress};
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// Pause between two looks at a cluster whose members are meeting.
 const FORMING_PAUSE: Duration = Duration::from_millis(20);
+
+/// How long a change that is made waits for its record. That outlasts an election.
+const RECORD_TIME: Duration = Duration::from_secs(3);
 
 /// The outcome of a call, later. It may be dropped at any time.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
@@ -36,6 +40,11 @@ pub trait Requests: Send + Sync {
 
     /// Who asks.
     fn caller(&self) -> &Caller;
+
+    /// Whom the nodes take it for. A session in a node asks as an admin with its caller's name, and checks the rights itself.
+    fn sender(&self) -> &Caller {
+        self.caller()
+    }
 
     /// How long the caller waits for a cluster that makes no progress.
     fn patience(&self) -> Duration;
@@ -77,6 +86,13 @@ pub trait Requests: Send + Sync {
     fn unreachable(&self, reason: &str) -> Error {
         Error::unreachable(reason.to_owned())
     }
+}
+
+/// Records a change that no commit has made. It needs protocol 25, and gives up soon if the catalog takes no changes.
+pub async fn record(cluster: &dyn Requests, note: Note) -> Result<(), Error> {
+    let asked = cluster.ask(ClientRequest::Catalog(CatalogRequest::Note(Box::new(note))));
+    let late = |_| Error::unreachable("the catalog does not answer; see `cortado nodes`");
+    timeout(RECORD_TIME, asked).await.map_err(late)?.map(drop)
 }
 
 /// The state of a job once a request is carried out.

@@ -90,6 +90,8 @@ pub enum Answer {
     RolledBack,
     /// A statement has changed a variable or a savepoint of the session.
     Set,
+    /// A statement has changed schemas, roles or grants. The text says how, such as `created the schema billing`.
+    Done(String),
 }
 
 impl Answer {
@@ -104,7 +106,7 @@ impl Answer {
 }
 
 /// A stage of a query.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stage {
     /// Its operators, as lines.
     pub text: String,

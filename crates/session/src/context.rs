@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
-    Constraints, Context, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
+    Constraints, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
 };
 use cortado_protocol::JobId;
 use cortado_sdk::Error;
@@ -27,6 +26,8 @@ pub(crate) struct Environment {
     pub(crate) idempotency_key: Option<String>,
     /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.
     pub(crate) is_served: bool,
+    /// Whether it runs the statements of a client's session, whose files it can't reach.
+    pub(crate) is_relayed: bool,
     /// Whether rows need no receipt, unless the cluster keeps them.
     pub(crate) omits_receipts: bool,
     /// The rows for the present `COPY … FROM STDIN`.
@@ -67,6 +68,8 @@ pub(crate) struct StatementContext<'a> {
     pub(crate) settings: Option<&'a Settings>,
     /// The part that runs, if it is a [`Statement::With`].
     pub(crate) with: Option<&'a WithScope<'a>>,
+    /// The statement with the schemas of its names, if these are not written.
+    pub(crate) qualified: Option<&'a Statement>,
 }
 
 /// What a statement does with its staged rows.
@@ -93,12 +96,19 @@ impl<'a> StatementContext<'a> {
             alias: None,
             settings: None,
             with: None,
+            qualified: None,
         }
     }
 
     /// The statement, or the part of it that runs.
     pub(crate) fn statement(self) -> Option<&'a Statement> {
-        self.with.map(|with| &with.part.statement).or(self.script.statements().get(self.at))
+        let whole = self.qualified.or(self.script.statements().get(self.at));
+        self.with.map(|with| &with.part.statement).or(whole)
+    }
+
+    /// The schemas in which its names are looked up, unless that is `public` alone. A stored text has no search path.
+    pub(crate) fn search_path(self) -> Option<Vec<&'a str>> {
+        self.env.variables.search_path().filter(|_| self.settings.is_none())
     }
 
     /// A table as it was before the statement, if an earlier part of that has changed it.
@@ -109,17 +119,6 @@ impl<'a> StatementContext<'a> {
     /// The context of a step that the user has not asked for, and hears nothing of.
     pub(crate) fn aside(self) -> Self {
         Self { listener: &(), is_aside: true, ..self }
-    }
-
-    /// What functions know of a user's session at a time, without the objects of the catalog.
-    pub(crate) fn facts(self, now: Duration, user: String) -> Context {
-        let variables = self
-            .env
-            .variables
-            .all()
-            .map(|(name, value)| (name.to_lowercase(), value.to_owned()))
-            .collect();
-        Context { now_us: now.as_micros() as i64, user, variables, objects: None }
     }
 
     /// The folder for the files that hold rows.

@@ -12,7 +12,7 @@ use cortado_protocol::client::{
     BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
-use cortado_protocol::rights::Caller;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Error, NoAnswer, requests};
 use futures_util::future::BoxFuture;
@@ -56,6 +56,8 @@ pub trait Node: Send + Sync {
 pub struct Inside {
     node: Arc<dyn Node>,
     caller: Caller,
+    /// See [`Requests::sender`].
+    sender: Caller,
     patience: Duration,
 }
 
@@ -63,13 +65,27 @@ impl Inside {
     /// A client that asks as `caller`.
     #[must_use]
     pub fn new(node: Arc<dyn Node>, caller: Caller) -> Self {
-        Self { node, caller, patience: PATIENCE }
+        Self { node, sender: caller.clone(), caller, patience: PATIENCE }
     }
 
     /// A client of the same node that asks as `caller`.
     #[must_use]
     pub fn acting_as(&self, caller: Caller) -> Self {
-        Self { caller, ..self.clone() }
+        Self {
+            node: Arc::clone(&self.node),
+            sender: caller.clone(),
+            caller,
+            patience: self.patience,
+        }
+    }
+
+    /// The same client for a [`Session`], which checks the rights of a caller with a name. Nothing else may use it.
+    #[must_use]
+    pub fn for_session(mut self) -> Self {
+        if !self.caller.name.is_empty() {
+            self.sender.role = Role::Admin;
+        }
+        self
     }
 
     /// The same client, which repeats a request for so long.
@@ -80,7 +96,7 @@ impl Inside {
 
     /// Sends a request once ([`Node::ask`]).
     pub fn ask(&self, request: ClientRequest) -> Answer<'_, (ClientResponse, Bytes)> {
-        self.node.ask(self.caller.clone(), request)
+        self.node.ask(self.sender.clone(), request)
     }
 
     /// Sends a batch once ([`Node::send`]).
@@ -90,7 +106,7 @@ impl Inside {
         header: BatchHeader,
         payload: Bytes,
     ) -> Answer<'_, BatchOutcome> {
-        self.node.send(self.caller.clone(), job, header, payload)
+        self.node.send(self.sender.clone(), job, header, payload)
     }
 }
 
@@ -118,6 +134,10 @@ impl Requests for Inside {
 
     fn caller(&self) -> &Caller {
         &self.caller
+    }
+
+    fn sender(&self) -> &Caller {
+        &self.sender
     }
 
     fn patience(&self) -> Duration {

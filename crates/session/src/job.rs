@@ -25,7 +25,7 @@ pub(crate) struct Job {
     /// Keeps that folder, if it is a temporary one.
     pub(crate) staging: Option<Staging>,
     pub(crate) tables: Vec<TableFiles>,
-    /// The owner of the table that gets an `INSERT`; otherwise empty.
+    /// The owner of the table that gets an `INSERT`, or that of a veiled statement's jobs; otherwise empty.
     pub(crate) owner: String,
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use cortado_engine::sql::Shown;
 use cortado_protocol::catalog::ObjectKind;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,16 @@ impl From<ObjectKind> for Kind {
             ObjectKind::Table => Self::Table,
             ObjectKind::View => Self::PlainView,
             ObjectKind::Snapshot => Self::Snapshot,
+        }
+    }
+}
+
+impl From<Shown> for Kind {
+    fn from(shown: Shown) -> Self {
+        match shown {
+            Shown::Table => Self::Table,
+            Shown::Stream => Self::Stream,
+            Shown::View | Shown::MaterializedView => Self::View,
         }
     }
 }

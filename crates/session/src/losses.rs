@@ -40,10 +40,26 @@ pub fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
     })
 }
 
+/// What a statement may delete, if only a node knows the objects that it names.
+pub(crate) fn of_unknown(statement: &Statement) -> Option<String> {
+    match statement {
+        Statement::DropStream { name, cascade: true, .. } => Some(format!(
+            "This deletes the stream '{name}', its events, and all rows of its views."
+        )),
+        Statement::DropView { name, .. } => Some(format!(
+            "This deletes the view '{name}'. No new view can count retired events again."
+        )),
+        _ => None,
+    }
+}
+
 pub(crate) async fn of_statement(
     txn: &mut Transaction,
     statement: &Statement,
 ) -> Result<Option<String>, Error> {
+    if of_unknown(statement).is_some() && txn.check_complete().await.is_err() {
+        return Ok(of_unknown(statement));
+    }
     match statement {
         Statement::DropStream { name, cascade: true, .. } => {
             let (_, directory) = txn.streams().await?;

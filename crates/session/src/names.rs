@@ -1,13 +1,16 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
-use cortado_engine::sql::{SqlState, TEMPORARY};
-use cortado_protocol::catalog::{Keys, Name, NameId, Object, ObjectKind};
+use cortado_engine::sql::{Privileges, SqlState, Statement, TEMPORARY};
+use cortado_protocol::catalog::{Keys, Name, NameId, Object, ObjectKind, schema_of};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
+use crate::relation::Relation;
+use crate::rights::{Acl, Target};
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
+use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, Transaction};
 
 /// Most temporary tables of a session.
@@ -21,9 +24,23 @@ pub(crate) async fn may_create(
     if_not_exists: bool,
 ) -> Result<bool, Error> {
     let Some(found) = run.txn.public_kind_of(name).await? else { return Ok(true) };
+    let access = run.txn.access().await?;
+    let is_in_schema = access.rights.schema_of(name).is_some();
+    // What others grant takes no name from the caller.
+    if !(access.reads_all() || is_in_schema || name.contains(':'))
+        && run
+            .txn
+            .relation(name)
+            .await
+            .ok()
+            .flatten()
+            .is_none_or(|other| other.target().keeper != access.name())
+    {
+        return Ok(true);
+    }
     if let Some(object) = run.txn.named(name).await?.filter(|object| found == object.kind.into()) {
         run.txn.catalog().await?.read(object.id, &Keys::NONE);
-        if object.name == name && object.owner != run.txn.me() {
+        if !is_in_schema && object.name == name && object.owner != run.txn.me() {
             run.cx.warn(&format!("the {found} '{name}' belongs to '{}'", object.owner));
             if kind != found || !if_not_exists {
                 return Ok(true);
@@ -97,18 +114,41 @@ pub(crate) async fn make_room(
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    let found = run.txn.named(name).await?;
-    let is_own = found.is_some_and(|object| object.kind == kind && object.owner == run.txn.me());
-    Ok(replaces && is_own || may_create(run, kind.into(), name, if_not_exists).await?)
+    if replaces && let Some(old) = replaced(run.txn, name).await?.filter(|old| old.kind == kind) {
+        return run.txn.check_definer((&old).into(), false).await.map(|()| true);
+    }
+    may_create(run, kind.into(), name, if_not_exists).await
+}
+
+/// The object that has the name of a new one.
+pub(crate) async fn replaced(txn: &mut Transaction, name: &str) -> Result<Option<Object>, Error> {
+    let found = txn.named(name).await?;
+    Ok(found.filter(|old| old.name != name || schema_of(name).is_some() || old.owner == txn.me()))
+}
+
+/// Gives a new table or plain view the grants of the one that it replaces. Call it before [`take_name`].
+pub(crate) async fn hand_over(
+    txn: &mut Transaction,
+    old: Option<&Object>,
+    new: &Object,
+    is_admins: bool,
+) -> Result<(), Error> {
+    let access = txn.access().await?;
+    let old = old.map(Target::from).filter(|old| access.rights.acl(*old).is_some());
+    if old.is_none() && !is_admins {
+        return Ok(());
+    }
+    let mut rights = txn.rights_to_change().await?;
+    let is_admins = is_admins
+        || new.kind == ObjectKind::View && access.is_admin() && new.owner == access.name();
+    *rights.acl_mut(new.into()) =
+        Acl { is_admins, ..old.map(|old| rights.take(old)).unwrap_or_default() };
+    txn.put_rights(rights).await
 }
 
 /// Drops what has a name: an object that is replaced, or a load that has failed to create one. Returns its full name.
 pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<String>, Error> {
-    let Some(old) =
-        txn.named(name).await?.filter(|object| object.name != name || object.owner == txn.me())
-    else {
-        return Ok(Vec::new());
-    };
+    let Some(old) = replaced(txn, name).await? else { return Ok(Vec::new()) };
     if !old.exists && txn.remote()?.await_job(old.id).await?.is_some_and(|state| !state.is_final())
     {
         return Err(Error::being_created(&old));
@@ -129,7 +169,15 @@ pub(crate) async fn free_name(txn: &mut Transaction, name: &str) -> Result<(), E
 
 /// Checks that a stream or a materialized view can be given a name.
 pub(crate) async fn claim_name(run: &mut Run<'_>, kind: Kind, name: &str) -> Result<(), Error> {
-    if let Some(found @ (Kind::Stream | Kind::View)) = run.txn.public_kind_of(name).await? {
+    let access = run.txn.access().await?;
+    let is_rival =
+        |other: &Target<'_>| access.keeps(*other) || access.rights.schema_of(name).is_some();
+    let found = match run.txn.public_kind_of(name).await? {
+        Some(Kind::Stream | Kind::View) => run.txn.relation(name).await?,
+        _ => None,
+    };
+    if let Some(Target { kind: found, .. }) = found.as_ref().map(Relation::target).filter(is_rival)
+    {
         let message = format!("the {found} '{name}' exists; choose another name");
         return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
     }
@@ -137,17 +185,53 @@ pub(crate) async fn claim_name(run: &mut Run<'_>, kind: Kind, name: &str) -> Res
     free_name(run.txn, name).await
 }
 
-/// Checks that the caller may change an object, and says so if a bare name has reached that of another owner.
-pub(crate) fn check_owner(run: &Run<'_>, name: &str, object: &Object) -> Result<(), Error> {
-    run.txn.port().map_or(Ok(()), |port| port.caller().may_with(Right::Change, &object.owner))?;
-    if !name.contains(':') && object.owner != run.txn.me() {
-        run.cx.note(&format!(
-            "the {} '{name}' belongs to '{}'",
-            Kind::from(object.kind),
-            object.owner
-        ));
+/// Checks that a stream or a materialized view may get a name. Outside of schemas, that is one of its keeper's names.
+pub(crate) async fn check_new_name(
+    txn: &mut Transaction,
+    stream: &NamedStream,
+    name: &str,
+) -> Result<(), Error> {
+    let access = txn.access().await?;
+    if schema_of(name).is_none() && !access.is_admin() && stream.listed.owner != access.name() {
+        return Err(Error::forbidden(format!(
+            "'{}' has started the stream, so only that name and admins give it or its views a name in public; name a schema",
+            stream.listed.owner
+        )));
     }
-    Ok(())
+    txn.check_create(name).await
+}
+
+/// Whether two statements of different owners have given one name in a schema at the same time. It begins a new transaction.
+pub(crate) async fn has_twin(txn: &mut Transaction, name: &str) -> Result<bool, Error> {
+    let Some(schema) = schema_of(name) else { return Ok(false) };
+    txn.end();
+    txn.begin_statement();
+    let all = txn.relations_in(schema).await?;
+    Ok(all.iter().filter(|relation| relation.target().name == name).count() > 1)
+}
+
+/// Says so if a bare name has reached the object of another owner.
+pub(crate) fn note_owner(run: &Run<'_>, name: &str, object: &Object) {
+    if !name.contains(':') && schema_of(&object.name).is_none() && object.owner != run.txn.me() {
+        let kind = Kind::from(object.kind);
+        run.cx.note(&format!("the {kind} '{name}' belongs to '{}'", object.owner));
+    }
+}
+
+/// Checks that the statement may change a table or a stream.
+pub(crate) async fn check_target(run: &mut Run<'_>, target: Target<'_>) -> Result<(), Error> {
+    let needed = match run.cx.statement() {
+        Some(Statement::Insert(insert) | Statement::CopyIn(insert, _)) => insert.privileges(),
+        Some(Statement::Change(change)) => change.privileges(),
+        Some(Statement::Truncate(_)) => Privileges::TRUNCATE,
+        // Each of its parts is checked.
+        Some(Statement::With(_)) => Privileges::NONE,
+        Some(other) if other.definition().is_some() => {
+            return run.txn.check_definer(target, false).await;
+        }
+        _ => return run.txn.access().await?.check_owner(target),
+    };
+    run.txn.access().await?.check(target, needed)
 }
 
 /// The outcome of a `DROP` that has found nothing of its kind.
@@ -164,6 +248,7 @@ pub(crate) async fn nothing_to_drop(
     if !if_exists {
         return undefined(run.txn, kind, name).await;
     }
+    run.txn.check_missing(name).await?;
     run.txn.catalog().await?.read_names();
     run.cx.note(&format!("there is no {kind} '{name}'"));
     Ok(Answer::Unchanged)
@@ -185,7 +270,7 @@ pub(crate) fn make_temporary_room(
     if_not_exists: bool,
     replaces: bool,
 ) -> Result<bool, Error> {
-    run.txn.port().map_or(Ok(()), |port| port.caller().may(Right::Change))?;
+    run.txn.port().map_or(Ok(()), |port| port.caller().may(Right::Write))?;
     if run.cx.env.options.detach {
         let message = "a temporary table ends with its session, so it takes no --detach";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
@@ -233,7 +318,8 @@ pub(crate) async fn target_table(
 ) -> Result<Table, Error> {
     let found = run.txn.resolve(name).await?;
     if let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table) {
-        check_owner(run, name, &found)?;
+        check_target(run, (&found).into()).await?;
+        note_owner(run, name, &found);
         return run.txn.table(found.id, rows).await;
     }
     let message = match run.txn.kind_of(name).await? {

@@ -1,19 +1,25 @@
 //! Plans a statement: binds its text again and again, and each time looks up what the binder has missed.
 
+mod changes;
+pub(crate) mod definers;
 pub(crate) mod lookup;
 pub(crate) mod pins;
-mod system;
+pub(crate) mod snapshots;
+pub(crate) mod system;
+pub(crate) mod wanted;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_dataset::{Depth, Survey};
 use cortado_engine::sql::{
-    self, Catalog, Description, Optimizer, SqlError, Statement, Unprepared, Work,
+    self, Catalog, Description, Optimizer, SqlError, SqlState, Statement, Unprepared, Work,
 };
+use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
 
 use self::pins::why_gone;
+use self::system::searched;
 use crate::files::{Files, Seen};
 use crate::finder::Finder;
 use crate::pipes::Pipes;
@@ -98,6 +104,7 @@ impl Planner {
             settings: cx.settings.cloned().unwrap_or_else(|| cx.env.variables.settings()),
             stored: cx.sources.cloned().unwrap_or_default(),
             temporary: hiding_names(txn, cx),
+            has_search_path: searched(txn, cx).await?.is_some(),
             ..Catalog::default()
         };
         if let Some(with) = cx.with {
@@ -127,6 +134,7 @@ impl Planner {
                 }
                 Err(Unprepared::Wrong(error)) => break Err(cx.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
+                    check_files(txn, cx)?;
                     txn.enter_slow_queue().await?;
                     self.seen.has_files = true;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
@@ -136,9 +144,13 @@ impl Planner {
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {
-                        let message = match why_gone(&name) {
+                        let (name, path) = (sources.name_of(&name), cx.search_path());
+                        let message = match why_gone(name) {
                             Some(why) => why,
-                            None => txn.missing_message(Kind::Table, &name).await?,
+                            None => {
+                                let name = txn.in_path(path.as_deref(), name).await?;
+                                txn.missing_message(Kind::Table, &name).await?
+                            }
                         };
                         return Err(cx.script.mistake(&SqlError { message, ..error }));
                     }
@@ -187,6 +199,21 @@ impl Planner {
             self.try_plan(txn, cx, Lookup::Fresh, &[], |known| sql::describe(work, known));
         Ok(planned.await?.ok_or_else(not_planned)?.0)
     }
+}
+
+/// Checks that a statement can read files.
+fn check_files(txn: &Transaction, cx: StatementContext<'_>) -> Result<(), Error> {
+    let caller = txn.principal().caller;
+    if cx.env.is_relayed {
+        return Err(Error::coded(
+            SqlState::UNSUPPORTED,
+            "this statement needs a grant or names something that is not yours, so a node runs it, and can't read the files of this machine; store them in a table of your own first, or use psql's \\copy",
+        ));
+    }
+    if caller.role == Role::Member {
+        caller.may(Right::Submit)?;
+    }
+    Ok(())
 }
 
 /// The newest optimizer that all nodes are known to have. A job over files keeps the first one, because its rules fix what

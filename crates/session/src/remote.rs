@@ -26,7 +26,6 @@ use crate::port::Port;
 use crate::shared::{Listed, Shared};
 use crate::staging::Staging;
 use crate::terms::{self, Terms};
-use crate::views::directory::Directory;
 
 /// A cluster, and what the present statement knows of it.
 pub(crate) struct Remote {
@@ -37,7 +36,7 @@ pub(crate) struct Remote {
     pub(crate) shared: Arc<Shared>,
     terms: Option<Terms>,
     /// The streams. A statement lists them once.
-    directory: Option<Arc<Directory>>,
+    names: Option<Arc<[Name]>>,
     /// A submission under way. It goes on if the statement is given up, so that its job can be cancelled.
     submission: Option<JoinHandle<Result<JobStatus, Error>>>,
     /// The job that is submitted, and has not ended.
@@ -47,8 +46,8 @@ pub(crate) struct Remote {
 impl Remote {
     pub(crate) fn new(port: Arc<dyn Port>, shared: Arc<Shared>, temporary: PathBuf) -> Self {
         let catalog = CatalogClient::new(Arc::clone(&port), Arc::clone(&shared));
-        let (terms, directory, submission, running) = Default::default();
-        Self { port, temporary, catalog, shared, terms, directory, submission, running }
+        let (terms, names, submission, running) = Default::default();
+        Self { port, temporary, catalog, shared, terms, names, submission, running }
     }
 
     /// The same cluster, for another transaction.
@@ -65,21 +64,20 @@ impl Remote {
         self.forget_streams();
     }
 
-    /// Makes the next [`Remote::directory`] a new one.
+    /// Makes the next [`Remote::names`] new ones.
     pub(crate) fn forget_streams(&mut self) {
-        self.directory = None;
+        self.names = None;
     }
 
-    pub(crate) async fn directory(&mut self) -> Result<Arc<Directory>, Error> {
-        if let Some(directory) = &self.directory {
-            return Ok(Arc::clone(directory));
+    pub(crate) async fn names(&mut self) -> Result<Arc<[Name]>, Error> {
+        if self.names.is_none() {
+            self.names = Some(self.catalog.list().await?.names);
         }
-        let names = self.catalog.list().await?.names;
-        Ok(self.learn(names))
+        Ok(self.names.clone().unwrap_or_default())
     }
 
-    pub(crate) fn learn(&mut self, names: Arc<[Name]>) -> Arc<Directory> {
-        Arc::clone(self.directory.insert(Arc::new(Directory::new(self.port.caller(), names))))
+    pub(crate) fn learn(&mut self, names: Arc<[Name]>) {
+        self.names = Some(names);
     }
 
     pub(crate) async fn terms(&mut self) -> Result<Terms, Error> {

@@ -210,7 +210,8 @@ impl Run<'_> {
     async fn ready_with(&mut self, name: &str, work: Work, rows: ViewRows) -> Result<Ready, Error> {
         let (shared, is_shared) =
             (Arc::clone(self.txn.shared()), self.cx.sources.is_none() && self.txn.port().is_some());
-        let hides_none = self.txn.temporary().objects().len() == 0;
+        let hides_none =
+            self.txn.temporary().objects().len() == 0 && self.cx.search_path().is_none();
         let mut outline = Plans::outline_of(&work).filter(|_| is_shared && hides_none);
         let expected = outline.as_ref().and_then(|outline| shared.plans.names(outline));
         let prepare = |catalog: &Catalog| match is_shared {
@@ -232,10 +233,12 @@ impl Run<'_> {
             let Some(port) = self.txn.port().filter(|_| !sources.all_streams().is_empty()) else {
                 return Ok(Ready { prepared, work, sources, pages: BTreeMap::new() });
             };
-            if sources.needs_job() {
+            if sources.reads_ungranted_events || !sources.catalog.files.is_empty() {
                 port.caller().may(Right::Submit).map_err(|refusal| {
                     Error::forbidden(format!("a query over files or events is a job: {refusal}"))
                 })?;
+            }
+            if sources.needs_job() {
                 port.enter_slow_queue().await?;
             }
             let read = sources.read(self.txn, self.cx, prepared.plan.ranges(), rows);
@@ -247,7 +250,7 @@ impl Run<'_> {
                     }
                     _ => prepare_again(self.cx, name, &work, &sources.catalog)?,
                 };
-                self.warn_of_views(&sources.views).await?;
+                self.warn_of_views(&sources).await?;
                 self.warn_of_misfits(&sources, &prepared.plan).await?;
                 return Ok(Ready { prepared, work, sources, pages: read.pages });
             }

@@ -4,6 +4,7 @@
 
 mod block;
 mod groups;
+mod relayed;
 mod services;
 mod transactions;
 
@@ -19,6 +20,7 @@ use cortado_sdk::{Error, Reply};
 use tokio::time::Instant;
 
 use self::block::Block;
+use self::relayed::Relay;
 use crate::context::{Environment, StatementContext};
 use crate::files::Options;
 use crate::finder::{Finder, OwnFiles};
@@ -36,6 +38,8 @@ pub struct Session {
     runner: Runner,
     /// What has followed `BEGIN`.
     block: Option<Block>,
+    /// The session at a node, while that has the transaction or temporary tables.
+    relay: Option<Relay>,
 }
 
 /// A statement as the caller has given it. Unlike its context, this does not borrow the session.
@@ -79,7 +83,7 @@ impl Session {
 
     fn on(txn: Transaction, finder: Arc<dyn Finder>, options: Options) -> Self {
         let env = Environment { options, ..Environment::default() };
-        Self { env, txn, runner: Runner::new(Planner::new(finder)), block: None }
+        Self { env, txn, runner: Runner::new(Planner::new(finder)), block: None, relay: None }
     }
 
     /// Gives the session another way to its files.
@@ -121,6 +125,13 @@ impl Session {
     #[must_use]
     pub const fn without_receipts(mut self) -> Self {
         self.env.omits_receipts = true;
+        self
+    }
+
+    /// Makes it the session of a derived token, which only queries what is granted.
+    #[must_use]
+    pub fn for_subject(mut self, subject: Option<String>) -> Self {
+        self.txn.subject = subject;
         self
     }
 
@@ -185,7 +196,21 @@ impl Session {
         let listed = running::Statement { owner, began, script: script.clone(), at, job: None };
         let _listed =
             self.txn.cluster().map(|remote| shared.running.add(remote.catalog.session, listed));
-        let answer = self.transact_in_time(Call { script, at, listener, depth }, cancelled).await;
+        let call = Call { script, at, listener, depth };
+        let mut answer = match self.is_at_node() {
+            true => Box::pin(self.relay(call)).await,
+            false => self.transact_in_time(call, cancelled).await,
+        };
+        match &mut answer {
+            Err(error) if error.code() == SqlState::NEEDS_NODE && !self.txn.is_trusted() => {
+                listener.tell(Event::Again);
+                answer = Box::pin(self.move_to_node(call)).await;
+            }
+            Ok(Answer::Rows(rows) | Answer::Copy { rows, .. }) if self.txn.is_veiled() => {
+                (rows.job, rows.receipt) = (None, None);
+            }
+            _ => {}
+        }
         self.env.input = None;
         self.runner.planner().drop_downloads();
         self.txn.end_statement();

@@ -18,7 +18,7 @@ use std::time::Duration;
 use cortado_engine::sql::StoredTable;
 use cortado_protocol::Edge;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Footprint;
+use cortado_protocol::catalog::{Footprint, Object};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{Snapshot, ViewId};
 use cortado_sdk::Error;
@@ -36,9 +36,10 @@ use self::weighed::Weighed;
 use crate::Script;
 use crate::group::{Queue, Subject};
 use crate::lock::lock;
+use crate::rights::Rights;
 use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
-use crate::tables::ParsedDefinition;
+use crate::tables::{ParsedDefinition, definition_of};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
 
@@ -66,12 +67,14 @@ pub struct Shared {
     /// The keys that its sessions hold or wait for, by the names under which they reserve.
     pub(crate) contended: Mutex<BTreeMap<u64, Footprint>>,
     merges: Weighed<JobId, Arc<tokio::sync::Mutex<()>>>,
-    /// What system relations are made of, by the name of a caller and whether that is an admin.
-    pub(crate) inventories: Weighed<(String, bool), (Arc<Known>, Arc<Shapes>)>,
+    /// What system relations are made of, by their callers.
+    pub(crate) inventories: Weighed<Caller, (Arc<Known>, Arc<Shapes>)>,
     listings: Weighed<Sight, Arc<Listing>>,
     queues: Weighed<(Caller, Subject), Queue>,
     snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Reach), SnapshotRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
+    /// The last rights that were read, with their text.
+    rights: Mutex<Option<(String, Arc<Rights>)>>,
 }
 
 /// The outcome is `None` if the stream was dropped.
@@ -119,6 +122,7 @@ impl Shared {
             listings: Weighed::within(LISTING_BYTES),
             snapshots: Weighed::within(1 << 20),
             terms: Mutex::default(),
+            rights: Mutex::default(),
         }
     }
 
@@ -163,6 +167,17 @@ impl Shared {
     /// The writer that merges the small parts of a table has this lock.
     pub(crate) fn merge_of(&self, table: JobId) -> Arc<tokio::sync::Mutex<()>> {
         self.merges.get_or_default(table)
+    }
+
+    /// Reads the object with the rights.
+    pub(crate) fn rights_in(&self, object: &Object) -> Result<Arc<Rights>, Error> {
+        let text = &object.content.as_ref().ok_or_else(Error::stale)?.definition;
+        if let Some((_, known)) = lock(&self.rights).as_ref().filter(|(known, _)| known == text) {
+            return Ok(Arc::clone(known));
+        }
+        let rights = Arc::new(definition_of(object)?);
+        *lock(&self.rights) = Some((text.clone(), Arc::clone(&rights)));
+        Ok(rights)
     }
 
     pub(crate) fn terms(&self) -> Option<Terms> {

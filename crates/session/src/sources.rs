@@ -13,6 +13,7 @@ use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewR
 use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
+use crate::rights::Principal;
 use crate::shared::Reach;
 use crate::system::Known;
 use crate::tables::Table;
@@ -30,6 +31,9 @@ pub(crate) const KEYS_OF: &str = "#keys of ";
 pub(crate) fn view_name(name: &str) -> &str {
     name.strip_prefix(KEYS_OF).unwrap_or(name)
 }
+
+const HIDDEN_WARNING: &str =
+    "a view reads data that may lack rows, or be out of date; a query by the view's owner says why";
 
 /// Hosts fetch so many bytes of tables to join them with a smaller view.
 const JOINED_BYTES: u64 = 4 << 20;
@@ -57,6 +61,10 @@ pub(crate) struct Sources {
     pub(crate) full_names: BTreeMap<String, String>,
     /// The names by which plain views read streams and materialized views, and what these stand for.
     pub(crate) pinned: BTreeMap<String, NameId>,
+    /// The keys that plain views read with the rights of their owners.
+    pub(crate) delegated: BTreeMap<String, Delegated>,
+    /// Whether a reader names a stream without a grant.
+    pub(crate) reads_ungranted_events: bool,
     /// Whether a view was taken from the cache.
     pub(crate) is_cached: bool,
     /// Whether there is a table whose rows only this session has.
@@ -65,6 +73,14 @@ pub(crate) struct Sources {
     pub(crate) snapshots: BTreeMap<JobId, crate::snapshot::Snapshot>,
     /// What its system relations show.
     pub(crate) known: Option<Arc<Known>>,
+}
+
+/// A source of a plain view that runs with the rights of its owner.
+pub(crate) struct Delegated {
+    pub(crate) name: String,
+    pub(crate) principal: Principal,
+    /// Whether the caller must learn nothing of it but the view's rows.
+    pub(crate) hides: bool,
 }
 
 /// What a statement has read of its streams.
@@ -85,6 +101,31 @@ pub(crate) struct StreamSource {
 }
 
 impl Sources {
+    /// The name that a key stands for.
+    pub(crate) fn name_of<'s>(&'s self, key: &'s str) -> &'s str {
+        self.delegated.get(key).map_or(key, |source| &source.name)
+    }
+
+    /// See [`Delegated::hides`].
+    pub(crate) fn hides(&self, key: &str) -> bool {
+        self.delegated.get(key).is_some_and(|source| source.hides)
+    }
+
+    /// Passes the warnings about a source on. Of a hidden one, the caller only learns that there are some.
+    pub(crate) fn warn_of(
+        &self,
+        key: &str,
+        listener: &dyn Listener,
+        warnings: impl IntoIterator<Item = String>,
+    ) {
+        for warning in warnings {
+            if self.hides(key) {
+                return listener.tell(Event::Warning(HIDDEN_WARNING));
+            }
+            listener.tell(Event::Warning(&warning));
+        }
+    }
+
     /// Adds a table whose rows only this session has.
     pub(crate) fn add_private(&mut self, name: &str, table: StoredTable) {
         self.catalog.stored.insert(name.to_owned(), table);
@@ -307,26 +348,36 @@ impl Sources {
         ranges: &Ranges,
         listener: &dyn Listener,
     ) {
-        listener.tell(Event::Cut {
-            stream: &stream.name,
-            cut: &snapshot.cut,
-            batches: snapshot.batches,
-        });
-        if stream.is_replaced {
-            listener.tell(Event::Warning(&format!(
+        let of_events =
+            self.streams.iter().filter(|(_, source)| source.stream.job() == stream.job());
+        let keys =
+            of_events.map(|(key, _)| key).chain(self.views_of(stream.job()).map(|(key, _)| key));
+        // The times of all these keys decide some warnings.
+        let key = keys.max_by_key(|key| self.hides(key)).map_or("", String::as_str);
+        if !self.hides(key) {
+            listener.tell(Event::Cut {
+                stream: &stream.name,
+                cut: &snapshot.cut,
+                batches: snapshot.batches,
+            });
+        }
+        let replaced = stream.is_replaced.then(|| {
+            format!(
                 "this reads the stream \"{}\", and no events of the one that has the name '{}' now",
                 stream.job(),
                 stream.name
-            )));
-        }
+            )
+        });
         let of_views = self.views_of(stream.job()).filter_map(|(name, open)| {
-            Some(lacks_of_view(view_name(name), open, snapshot, ranges.keys(name)?))
+            Some(lacks_of_view(view_name(self.name_of(name)), open, snapshot, ranges.keys(name)?))
         });
         let of_events =
             lacks_of_stream(&stream.name, snapshot, &self.times_of(stream.job(), ranges));
-        for warning in of_views.flatten().chain(of_events) {
-            listener.tell(Event::Warning(&warning));
-        }
+        self.warn_of(
+            key,
+            listener,
+            replaced.into_iter().chain(of_views.flatten()).chain(of_events),
+        );
     }
 }
 

@@ -4,9 +4,15 @@
 mod checks;
 mod dependents;
 pub(crate) mod description;
+mod grants;
 mod indexes;
+pub(crate) mod notes;
 mod plain_views;
+mod qualifying;
 pub(crate) mod queries;
+mod relocation;
+mod roles;
+mod schemas;
 mod show;
 mod snapshots;
 mod streams;
@@ -19,11 +25,18 @@ use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
 
+use self::grants::change_grants;
 use self::indexes::{analyze, create_index, drop_index};
+use self::notes::{note_of, record};
 use self::plain_views::{create_plain_view, drop_objects};
+use self::qualifying::qualify;
 use self::queries::{describe_query, explain, run_query};
+use self::relocation::relocate;
+use self::roles::change_roles;
+use self::schemas::change_schemas;
 use self::show::activity::show_queries;
 use self::show::create::show_create;
+use self::show::grants::show_grants;
 use self::show::{show_tables, show_variables};
 use self::snapshots::{create_snapshot, drop_snapshot, show_snapshots};
 use self::streams::changed::changed_stream;
@@ -41,12 +54,23 @@ use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
 use self::with::run_with;
 use crate::names::make_room;
-use crate::{Answer, Run};
+use crate::{Answer, Run, StatementContext};
 
-/// Runs a statement in the present transaction.
+/// Runs a statement in the present transaction, and records the definition that it changes.
 pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
-    let Some(statement) = run.cx.statement() else { return Ok(Answer::Unchanged) };
+    let qualified = qualify(run).await?;
+    let run = &mut run
+        .with(StatementContext { qualified: qualified.as_ref().or(run.cx.qualified), ..run.cx });
+    let note = run.cx.statement().and_then(|statement| note_of(run, statement));
+    let answer = dispatch(run).await?;
+    if let Some(note) = note.filter(|_| !matches!(answer, Answer::Unchanged)) {
+        Box::pin(record(run, note)).await?;
+    }
+    Ok(answer)
+}
 
+async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
+    let Some(statement) = run.cx.statement() else { return Ok(Answer::Unchanged) };
     match statement {
         // The session runs these itself.
         Statement::Begin { .. }
@@ -143,6 +167,24 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
             Box::pin(drop_snapshot(run, name, *if_exists)).await
         }
 
+        Statement::Schema(change) => Box::pin(change_schemas(run, change)).await,
+        Statement::Role(change) => Box::pin(change_roles(run, change)).await,
+        Statement::Grant(grant) => Box::pin(change_grants(run, grant)).await,
+        Statement::Relocate { kind, name, if_exists, to } => {
+            Box::pin(relocate(run, *kind, name, *if_exists, to)).await
+        }
+
+        Statement::ShowTables
+        | Statement::ShowStreams
+        | Statement::ShowViews
+        | Statement::ShowMaterializedViews
+        | Statement::ShowSnapshots
+        | Statement::ShowGrants
+            if let Err(partial) = run.txn.check_complete().await =>
+        {
+            Err(partial)
+        }
+        Statement::ShowGrants => Box::pin(show_grants(run)).await,
         Statement::Show(name) => show_variables(run, *name),
         Statement::ShowCreate(shown, name) => show_create(run, *shown, name).await,
         Statement::ShowQueries => show_queries(run).await,
@@ -156,5 +198,5 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
 
 /// Runs a part of a statement like a whole one.
 fn execute_part<'a>(run: &'a mut Run<'_>) -> Reply<'a, Answer> {
-    Box::pin(execute(run))
+    Box::pin(dispatch(run))
 }

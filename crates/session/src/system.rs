@@ -4,6 +4,7 @@
 //! them like those of any table.
 
 mod cache;
+mod changes;
 mod classes;
 mod columns;
 mod constants;
@@ -16,8 +17,9 @@ mod owners;
 mod sheet;
 
 pub(crate) use self::cache::{Known, Shapes};
+pub(crate) use self::changes::changes_of;
 pub(crate) use self::contents::{Contents, contents_of};
-pub(crate) use self::inventory::{Entry, Inventory, Shape};
+pub(crate) use self::inventory::{Entry, Inventory, Shape, Viewer};
 pub(crate) use self::layout::Layout;
 pub(crate) use self::oids::Schema;
 pub(crate) use self::sheet::{Packed, Sheet};

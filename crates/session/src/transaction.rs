@@ -10,7 +10,9 @@ mod keys;
 mod lanes;
 mod moment;
 mod names;
+pub(crate) mod notes;
 mod private;
+pub(crate) mod rights;
 mod snapshots;
 mod standstill;
 
@@ -30,6 +32,7 @@ use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
 
+use self::rights::Sight;
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
 use crate::remote::Remote;
@@ -80,6 +83,11 @@ pub(crate) struct Transaction {
     withdrawal: Option<Withdrawal<StreamPort>>,
     /// The value of `now()`, since the Unix epoch.
     now: Duration,
+    /// That of the caller's derived token.
+    pub(crate) subject: Option<String>,
+    sight: Sight,
+    /// See [`Transaction::veil`].
+    is_veiled: bool,
 }
 
 impl Transaction {
@@ -88,6 +96,9 @@ impl Transaction {
             Default::default();
         let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
         Self {
+            subject: None,
+            sight: Sight::default(),
+            is_veiled: false,
             member: None,
             joined: None,
             has_stages: false,
@@ -123,6 +134,7 @@ impl Transaction {
 
     /// Forgets what an earlier statement has seen of the cluster.
     pub(crate) fn begin_statement(&mut self) {
+        self.sight = Sight::default();
         if self.is_in_group() {
             return;
         }
@@ -132,7 +144,7 @@ impl Transaction {
 
     /// From now on, a cancellation meets no commit of the statement.
     pub(crate) fn end_statement(&mut self) {
-        self.joined = None;
+        (self.joined, self.is_veiled) = (None, false);
         self.remote.iter_mut().for_each(|remote| remote.catalog.has_sent = false);
     }
 
@@ -173,10 +185,10 @@ impl Transaction {
     }
 
     /// The way to the cluster, and its streams.
-    pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Arc<Directory>), Error> {
-        self.catalog().await?;
+    pub(crate) async fn streams(&mut self) -> Result<(Arc<dyn Port>, Directory), Error> {
+        let access = self.access().await?;
         let remote = self.remote()?;
-        Ok((Arc::clone(&remote.port), remote.directory().await?))
+        Ok((Arc::clone(&remote.port), Directory::new(access, remote.names().await?)))
     }
 
     /// Waits at a stream's read barrier. Returns its state without any rows; `None` if it was dropped.
@@ -249,6 +261,7 @@ impl Transaction {
 
     fn begin_at(&mut self, listed: Listed) {
         self.catalog.insert(CatalogTransaction::new(listed)).temporary = self.temporary.clone();
+        self.sight.is_fresh = true;
     }
 
     pub(crate) async fn save(&mut self) -> Result<Saved, Error> {
@@ -263,6 +276,7 @@ impl Transaction {
 
     fn adopt(&mut self, Saved(catalog, blocks, events): Saved) {
         (self.catalog, [self.blocks, self.private], self.events) = (Some(catalog), blocks, events);
+        self.sight = Sight::default();
     }
 
     /// Whether W nodes are there to keep a result. The transaction's list often tells that without another request.
@@ -319,16 +333,20 @@ impl Transaction {
 
     /// An object with its content. The transaction depends on these of its rows.
     pub(crate) async fn object(&mut self, id: JobId, rows: &Keys) -> Result<Object, Error> {
+        self.catalog().await?.read(id, rows);
+        self.completed(id).await.cloned()
+    }
+
+    /// The same, without that dependency.
+    async fn completed(&mut self, id: JobId) -> Result<&Object, Error> {
         let is_brief =
             self.catalog().await?.object(id).is_some_and(|object| object.content.is_none());
         if let Some(remote) = self.cluster().filter(|_| is_brief) {
             let later = remote.catalog.list_with(id).await?;
             self.catalog().await?.complete(&later);
         }
-        let transaction = self.catalog().await?;
-        transaction.read(id, rows);
-        let object = transaction.object(id).filter(|object| object.content.is_some());
-        object.cloned().ok_or_else(Error::stale)
+        let object = self.catalog().await?.object(id);
+        object.filter(|object| object.content.is_some()).ok_or_else(Error::stale)
     }
 
     /// The table with an id. The transaction depends on these of its rows.

@@ -29,7 +29,7 @@ mod percentile;
 mod query;
 mod records;
 mod recursion;
-mod schema;
+pub(crate) mod schema;
 mod scope;
 mod select;
 mod set_function;
@@ -43,7 +43,7 @@ mod write;
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Correction, fuel};
+use cortado_expr::{Correction, Parameters, fuel};
 use cortado_logical::{ColumnId, Logical, Output, Packing, StoredColumn};
 use cortado_types::{Choice, Language, Settings, SqlState, Type};
 use sqlparser::ast;
@@ -85,6 +85,7 @@ pub fn bind_generic(
     let mut binder = Binder { signature, ..Binder::new(catalog) };
     let remarks = &mut binder.plan.scalars.program.remarks;
     (remarks.is_generic, remarks.given, remarks.context) = (true, signature.len(), None);
+    remarks.has_subject = signature.get(Parameters::SUBJECT).is_some_and(|(_, is_null)| !is_null);
     binder.work(work).ok()?;
     binder.plan.scalars.program.holds_for_all_values().then_some((binder.plan, binder.found))
 }

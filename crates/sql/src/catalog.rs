@@ -16,8 +16,10 @@ pub const INPUT: &str = "#input";
 pub const CHANGED_BY: &str = "\0changed by ";
 /// How the key of a temporary table begins.
 pub const TEMPORARY: &str = "pg_temp.";
-/// A name of a statement that begins like this means no temporary table.
+/// A name that begins like this means no temporary table, and nothing in another schema.
 pub const PUBLIC: &str = "public.";
+/// The name of the only database.
+pub const DATABASE: &str = "cortado";
 /// The result file of a single query.
 pub const RESULT_FILE: &str = "result.csv";
 
@@ -40,6 +42,10 @@ pub struct Catalog {
     /// The names of the session's temporary tables, which hide all others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub temporary: BTreeSet<String>,
+    /// Whether a name without a schema may be in another schema than `public`. Then `public.name` has a key of its own. Nodes know this
+    /// from protocol 25 on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_search_path: bool,
     /// A `WITH` clause that stands before each query. Nodes know it from protocol 25 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with: Option<String>,
@@ -60,6 +66,14 @@ pub struct Catalog {
     /// What the texts of queries mean.
     #[serde(skip)]
     pub language: Language,
+}
+
+/// How the keys in a schema begin.
+pub(crate) fn key_prefix(schema: &str) -> String {
+    match schema.to_lowercase() {
+        temporary if temporary == "pg_temp_1" => TEMPORARY.to_owned(),
+        schema => schema + ".",
+    }
 }
 
 impl Catalog {
@@ -98,6 +112,9 @@ pub struct NamedQuery {
     /// The dialect and the zone that it was made in.
     #[serde(default, skip_serializing_if = "Settings::is_default")]
     pub settings: Settings,
+    /// Whether the rows that it leaves out are secret. Nodes know this from protocol 25 on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_barrier: bool,
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.

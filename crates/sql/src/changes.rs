@@ -1,9 +1,14 @@
 //! What the statements say that change tables. Expressions are texts whose syntax is checked.
 
 use cortado_logical::{Check, Constraints};
+use cortado_types::Language;
 use serde::{Deserialize, Serialize};
+use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::Token;
 
+use crate::grants::Privileges;
 use crate::query::{Query, quoted};
+use crate::syntax;
 
 /// `CREATE TABLE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +96,19 @@ pub struct Insert {
 }
 
 impl Insert {
+    /// The privileges that it takes. As in PostgreSQL, it needs `SELECT` to return rows, or to name the key.
+    #[must_use]
+    pub fn privileges(&self) -> Privileges {
+        match &self.on_conflict {
+            Some(conflict) if !conflict.assignments.is_empty() => {
+                Privileges::INSERT | Privileges::UPDATE | Privileges::SELECT
+            }
+            Some(conflict) if !conflict.key.is_empty() => Privileges::INSERT | Privileges::SELECT,
+            _ if self.returning.is_some() => Privileges::INSERT | Privileges::SELECT,
+            _ => Privileges::INSERT,
+        }
+    }
+
     /// The queries that together give its rows; none for `DEFAULT VALUES`.
     #[must_use]
     pub fn queries(&self) -> &[Query] {
@@ -150,6 +168,34 @@ pub struct Change {
     pub condition: Option<String>,
     /// What it shows of the changed rows.
     pub returning: Option<Returning>,
+}
+
+impl Change {
+    /// The privileges that it takes. As in PostgreSQL, it needs `SELECT` if it may read a column.
+    #[must_use]
+    pub fn privileges(&self) -> Privileges {
+        let own = if self.assignments.is_empty() { Privileges::DELETE } else { Privileges::UPDATE };
+        let values = self.assignments.iter().map(|set| &set.value);
+        let reads = self.returning.is_some()
+            || self.others.is_some()
+            || values.chain([&self.condition]).flatten().any(|text| has_names(text));
+        if reads { own | Privileges::SELECT } else { own }
+    }
+}
+
+/// Whether an expression may name a column or a table. It errs toward yes.
+fn has_names(text: &str) -> bool {
+    use Keyword::{AND, FALSE, IS, NOT, NULL, OR, TRUE};
+    let Ok(mut tokens) = syntax::tokens(text, Language::default()) else { return true };
+    tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
+    let token = |at: Option<usize>| Some(&tokens.get(at?)?.token);
+    tokens.iter().enumerate().any(|(at, spanned)| {
+        let Token::Word(word) = &spanned.token else { return false };
+        let is_call = token(Some(at + 1)) == Some(&Token::LParen)
+            && token(Some(at + 2)) == Some(&Token::RParen);
+        let is_type = token(at.checked_sub(1)) == Some(&Token::DoubleColon);
+        !(is_call || is_type || [AND, FALSE, IS, NOT, NULL, OR, TRUE].contains(&word.keyword))
+    })
 }
 
 /// An action of `ALTER TABLE`.

@@ -11,6 +11,7 @@ mod cursor;
 mod definitions;
 mod description;
 mod error;
+mod grants;
 mod keywords;
 mod lineage;
 pub mod optimizer;
@@ -28,8 +29,8 @@ pub use self::binder::checks::{BoundCheck, bind_check};
 pub use self::binder::parameters::{convert_values, values_of};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
-    AtSnapshot, CHANGED_BY, Catalog, INPUT, NamedQuery, Optimizer, PUBLIC, Parameter, RESULT_FILE,
-    TABLE_FILE, TEMPORARY,
+    AtSnapshot, CHANGED_BY, Catalog, DATABASE, INPUT, NamedQuery, Optimizer, PUBLIC, Parameter,
+    RESULT_FILE, TABLE_FILE, TEMPORARY,
 };
 pub use self::changes::{
     Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnCommit, OnConflict,
@@ -41,10 +42,13 @@ pub use self::definitions::{
 };
 pub use self::description::{Description, describe};
 pub use self::error::{Place, SqlError, Unprepared};
+pub use self::grants::{
+    CURRENT_USER, Destination, EVERYONE, Grant, Granted, Privileges, RoleChange, SchemaChange,
+};
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
 pub use self::shape::shape;
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
 pub use self::statement::{Statement, With, WithPart, parse};
 pub use self::values::{bytes_beside_rows, parameters_in};
-pub use self::variables::{Assigned, Lifetime, Variables};
+pub use self::variables::{Assigned, Lifetime, OWN_SCHEMA, Variables};

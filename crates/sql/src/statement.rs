@@ -2,6 +2,8 @@
 
 mod copying;
 mod cursors;
+mod grants;
+mod names;
 mod rows;
 mod session;
 mod snapshots;
@@ -15,16 +17,15 @@ use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_types::{Language, SqlState};
-use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
-use crate::catalog::{PUBLIC, TEMPORARY};
 use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, Returning, TableChange};
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
+use crate::grants::{Destination, Grant, RoleChange, SchemaChange};
 use crate::query::Query;
 use crate::syntax::{self, STATEMENT_BYTES};
 use crate::values::{self, Cut};
@@ -211,6 +212,25 @@ pub enum Statement {
     },
     /// `SHOW SNAPSHOTS`.
     ShowSnapshots,
+    /// `CREATE SCHEMA` and the like.
+    Schema(SchemaChange),
+    /// `CREATE ROLE` and the like.
+    Role(RoleChange),
+    /// `GRANT` or `REVOKE` of privileges.
+    Grant(Grant),
+    /// `ALTER … SET SCHEMA` or `ALTER … OWNER TO`.
+    Relocate {
+        /// The word behind `ALTER`.
+        kind: Shown,
+        /// The table, the stream or the view.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+        /// Its new schema or owner.
+        to: Destination,
+    },
+    /// `SHOW GRANTS`.
+    ShowGrants,
 }
 
 /// The parts of a [`Statement::With`].
@@ -307,6 +327,7 @@ impl Statement {
                 | Self::ShowCreate(..)
                 | Self::ShowQueries
                 | Self::ShowSnapshots
+                | Self::ShowGrants
                 | Self::Show(_)
         )
     }
@@ -333,6 +354,41 @@ impl Statement {
                     | Self::Move(..)
                     | Self::Close(_)
             )
+    }
+
+    /// Its first words, if it changes a definition or a grant.
+    pub const fn definition(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::CreateTable(_) => "CREATE TABLE",
+            Self::AlterTable { .. } | Self::Relocate { kind: Shown::Table, .. } => "ALTER TABLE",
+            Self::Drop { kind: ObjectKind::Table, .. } => "DROP TABLE",
+            Self::CreateQuery { .. } => "CREATE VIEW",
+            Self::Relocate { kind: Shown::View, .. } => "ALTER VIEW",
+            Self::Drop { .. } => "DROP VIEW",
+            Self::CreateStream(_) => "CREATE STREAM",
+            Self::AlterStream { .. }
+            | Self::AcknowledgeStream(_)
+            | Self::Relocate { kind: Shown::Stream, .. } => "ALTER STREAM",
+            Self::DropStream { .. } => "DROP STREAM",
+            Self::CreateView(_) => "CREATE MATERIALIZED VIEW",
+            Self::AlterView { change: ViewChange::Refresh, .. } => "REFRESH MATERIALIZED VIEW",
+            Self::AlterView { .. }
+            | Self::AcknowledgeView(_)
+            | Self::Relocate { kind: Shown::MaterializedView, .. } => "ALTER MATERIALIZED VIEW",
+            Self::DropView { .. } => "DROP MATERIALIZED VIEW",
+            Self::CreateSnapshot { .. } => "CREATE SNAPSHOT",
+            Self::DropSnapshot { .. } => "DROP SNAPSHOT",
+            Self::Schema(SchemaChange::Create { .. }) => "CREATE SCHEMA",
+            Self::Schema(SchemaChange::Owner { .. }) => "ALTER SCHEMA",
+            Self::Schema(SchemaChange::Drop { .. }) => "DROP SCHEMA",
+            Self::Role(RoleChange::Create(_)) => "CREATE ROLE",
+            Self::Role(RoleChange::Drop { .. }) => "DROP ROLE",
+            Self::Role(RoleChange::Membership { revokes: false, .. }) => "GRANT ROLE",
+            Self::Role(RoleChange::Membership { .. }) => "REVOKE ROLE",
+            Self::Grant(Grant { revokes: false, .. }) => "GRANT",
+            Self::Grant(_) => "REVOKE",
+            _ => return None,
+        })
     }
 
     /// Whether it changes or copies a stream or a materialized view, which no transaction can take back.
@@ -495,6 +551,8 @@ impl<'s> Reader<'s> {
             Statement::Describe(self.query_or_table()?)
         } else if self.takes(&[Keyword::COPY]) {
             self.copy()?
+        } else if let Some(statement) = self.about_grants()? {
+            statement
         } else if let Some(statement) = self.about_tables()? {
             statement
         } else if let Some(statement) = self.about_snapshots()? {
@@ -516,22 +574,19 @@ impl<'s> Reader<'s> {
         self.parser.peek_token_ref().span.start
     }
 
-    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
-        Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
+    /// Goes back to an earlier index of the parser.
+    fn rewind(&mut self, mut index: usize) {
+        // The parser steps back over white space, and panics if nothing is before it.
+        while matches!(self.parser.token_at(index).token, Token::Whitespace(_)) {
+            index += 1;
+        }
+        while self.parser.index() > index {
+            self.parser.prev_token();
+        }
     }
 
-    /// The name of something that exists. In double quotes it may have its owner in front: `"alice:usage"`.
-    fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
-        self.skip_schema();
-        match self.parser.peek_token().token {
-            Token::Word(word)
-                if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
-            {
-                self.parser.advance_token();
-                Ok(syntax::catalog_key(&word.value))
-            }
-            _ => self.name(kind),
-        }
+    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
+        Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
     }
 
     /// A name, which is in lower case unless it has quotes.
@@ -622,8 +677,8 @@ impl<'s> Reader<'s> {
         };
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
-             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, or CREATE, ALTER, DROP or SHOW of a \
-             table, a stream, a view or a snapshot"
+             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, GRANT, REVOKE, or CREATE, ALTER, \
+             DROP or SHOW of a table, a stream, a view, a snapshot, a schema or a role"
         );
         match first.token {
             Token::Word(word) if word.keyword != Keyword::NoKeyword => {
@@ -669,58 +724,5 @@ impl<'s> Reader<'s> {
         let place =
             place.map(|at| Place { column: at.column.saturating_sub(BEFORE.len()).max(1), ..at });
         Ok(Query { text: format!("{BEFORE}{text}"), place })
-    }
-
-    /// The schema of the table that follows, with its period; empty if there is none.
-    fn peek_schema(&self) -> &'static str {
-        let all = [("public", PUBLIC), ("pg_temp", TEMPORARY), ("pg_temp_1", TEMPORARY)];
-        let has_period = self.parser.peek_nth_token_ref(1).token == Token::Period;
-        all.into_iter()
-            .find(|(word, _)| has_period && self.has_word(0, word))
-            .map_or("", |(_, schema)| schema)
-    }
-
-    /// Reads that schema.
-    fn schema(&mut self) -> &'static str {
-        let schema = self.peek_schema();
-        if !schema.is_empty() {
-            self.parser.advance_token();
-            self.parser.advance_token();
-        }
-        schema
-    }
-
-    /// The name of a table that exists, with the schema if that is written.
-    fn table_name(&mut self) -> Result<String, Problem> {
-        Ok(format!("{}{}", self.schema(), self.known_name("table")?))
-    }
-
-    /// Skips `public.`, the schema of all that is not temporary.
-    fn skip_schema(&mut self) {
-        if self.parser.peek_nth_token_ref(1).token == Token::Period && self.takes_word("public") {
-            self.parser.advance_token();
-        }
-    }
-
-    fn name(&mut self, kind: &str) -> Result<String, Problem> {
-        self.skip_schema();
-        if self.parser.peek_nth_token_ref(1).token == Token::Period
-            && ["pg_catalog", "information_schema"].iter().any(|schema| self.has_word(0, schema))
-        {
-            return Err(Problem::Unsupported(
-                "system relations can only be read".to_owned(),
-                self.here(),
-            ));
-        }
-        let Ident { value, quote_style, span } = self.parser.parse_identifier()?;
-        let is_plain =
-            value.chars().all(|c| c.is_alphanumeric() || c == '_') && quote_style != Some('\'');
-        if is_plain && (1..=NAME_BYTES).contains(&value.to_lowercase().len()) {
-            return Ok(value.to_lowercase());
-        }
-        let message = format!(
-            "'{value}' is no name for a {kind}; expected at most {NAME_BYTES} letters, digits and '_'"
-        );
-        Err(Problem::Other(message, span.start))
     }
 }

@@ -4,8 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_expr::CompileError;
+use cortado_protocol::limits::NAME_BYTES;
 use cortado_types::zoned::TimeZone;
 use cortado_types::{Dialect, Settings};
+
+/// In a search path, the schema that has the caller's name.
+pub const OWN_SCHEMA: &str = "\"$user\"";
+/// Most schemas of a search path.
+const SEARCHED: usize = 64;
 
 /// A value as `SHOW` gives it, or what was expected.
 type Checked = Result<String, &'static str>;
@@ -75,12 +81,18 @@ fn isolation(level: &str) -> Checked {
         .map(|_| "serializable".into())
 }
 
-/// A name means the same under every path that is taken.
+/// As in PostgreSQL, the schemas need not exist.
 fn search_path(path: &str) -> Checked {
-    let schemas = path
-        .split(',')
-        .map(|schema| one_of(schema.trim().trim_matches('"'), "public, pg_catalog, $user"));
-    Ok(schemas.collect::<Result<Vec<_>, _>>()?.join(", ").replace("$user", "\"$user\""))
+    let schema = |written: &str| {
+        let name = written.trim().trim_matches('"').to_lowercase();
+        match name.chars().all(|c| c.is_alphanumeric() || c == '_') {
+            true if (1..=NAME_BYTES).contains(&name.len()) => Ok(name),
+            _ if name == "$user" => Ok(OWN_SCHEMA.to_owned()),
+            _ => Err("names of schemas, such as billing, public"),
+        }
+    };
+    let schemas: Vec<_> = path.split(',').map(schema).collect::<Result<_, _>>()?;
+    if schemas.len() > SEARCHED { Err("at most 64 schemas") } else { Ok(schemas.join(", ")) }
 }
 
 fn zone(name: &str) -> Checked {
@@ -203,6 +215,19 @@ impl Variables {
         millis(self.get(name))
             .filter(|millis| *millis > 0.0)
             .map(|millis| Duration::from_millis(millis as u64))
+    }
+
+    /// The schemas of the search path; `None` if a name can only be in `public`.
+    #[must_use]
+    pub fn search_path(&self) -> Option<Vec<&str>> {
+        let all = self.get("search_path").split(", ").filter(|schema| !schema.starts_with("pg_"));
+        if all.clone().all(|schema| schema == "public") {
+            return None;
+        }
+        let mut schemas = Vec::from_iter(all);
+        // Released programs reach `public` by this path.
+        schemas.extend((schemas == [OWN_SCHEMA]).then_some("public"));
+        Some(schemas)
     }
 
     /// The zone.

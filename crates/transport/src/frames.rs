@@ -1,8 +1,10 @@
 //! Reads and writes frames on QUIC streams, in the layout of [`cortado_protocol::frame`]. The
 //! connections of nodes and clients use it.
 
+use std::pin::Pin;
+
 use bytes::{Buf, Bytes};
-use cortado_protocol::frame::{FrameError, PREFIX_BYTES, decode, frame_len};
+use cortado_protocol::frame::{self, FrameError, PREFIX_BYTES, decode, frame_len};
 use quinn::{RecvStream, SendStream};
 use serde::de::DeserializeOwned;
 
@@ -202,6 +204,21 @@ impl FrameWriter {
         async move {
             let _ = stopped.await;
         }
+    }
+}
+
+/// Both directions of a stream.
+#[derive(Debug)]
+pub struct Duplex(pub FrameWriter, pub FrameReader);
+
+impl frame::Channel for Duplex {
+    fn send(&mut self, piece: Bytes) -> Pin<Box<dyn Future<Output = bool> + Send + '_>> {
+        let mut frame = [frame::encode_head(&(), piece.len()), piece];
+        Box::pin(async move { self.0.write_many(&mut frame).await.is_ok() })
+    }
+
+    fn receive(&mut self) -> Pin<Box<dyn Future<Output = Option<Bytes>> + Send + '_>> {
+        Box::pin(async { Some(self.1.message::<()>().await.ok()??.1) })
     }
 }
 

@@ -24,7 +24,7 @@ pub use authority::{Authority, AuthorityError, Issued};
 pub use buffers::{Buffer, BufferPool, keep_freed_memory};
 pub use chaos::NetworkFaults;
 pub use endpoint::{Endpoint, EndpointError, Handshake};
-pub use frames::{FrameReader, FrameWriter, ReadError, WriteError};
+pub use frames::{Duplex, FrameReader, FrameWriter, ReadError, WriteError};
 pub use identity::{
     Identity, IdentityError, Party, checked_name, peer_certificate, peer_identity, peer_node,
 };

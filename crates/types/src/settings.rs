@@ -64,6 +64,12 @@ pub struct Context {
     /// In microseconds since the Unix epoch.
     pub now_us: i64,
     pub user: String,
+    /// That of a derived token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// The schemas in which names are looked up, unless that is `public` alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schemas: Option<Vec<String>>,
     /// What `SHOW` gives, by names in lower case.
     pub variables: BTreeMap<String, String>,
     /// What the user can see in `pg_catalog`, by oid, once a query has asked for it.
@@ -81,6 +87,9 @@ pub struct CatalogObject {
     pub definition: String,
     /// The size of a table.
     pub bytes: Option<u64>,
+    /// Whether its name alone means something else, because of the search path.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_schema: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

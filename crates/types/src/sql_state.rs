@@ -13,6 +13,7 @@ impl SqlState {
     pub const UNREACHABLE: Self = Self(*b"08006");
     pub const OUTCOME_UNKNOWN: Self = Self(*b"08007");
     pub const PROTOCOL: Self = Self(*b"08P01");
+    pub const INVALID_GRANT: Self = Self(*b"0LP01");
     pub const CARDINALITY: Self = Self(*b"21000");
     pub const TOO_LONG: Self = Self(*b"22001");
     pub const OUT_OF_RANGE: Self = Self(*b"22003");
@@ -41,9 +42,12 @@ impl SqlState {
     pub const NO_SUCH_PORTAL: Self = Self(*b"34000");
     pub const NO_SUCH_SAVEPOINT: Self = Self(*b"3B001");
     pub const NO_SUCH_DATABASE: Self = Self(*b"3D000");
+    pub const NO_SUCH_SCHEMA: Self = Self(*b"3F000");
     pub const SERIALIZATION: Self = Self(*b"40001");
     pub const INVALID_STATEMENT: Self = Self(*b"42000");
     pub const FORBIDDEN: Self = Self(*b"42501");
+    /// Only a session of a node can run the statement. No PostgreSQL has this code.
+    pub const NEEDS_NODE: Self = Self(*b"425C1");
     pub const SYNTAX: Self = Self(*b"42601");
     pub const DUPLICATE_COLUMN: Self = Self(*b"42701");
     pub const AMBIGUOUS_COLUMN: Self = Self(*b"42702");
@@ -55,10 +59,12 @@ impl SqlState {
     pub const WRONG_KIND: Self = Self(*b"42809");
     pub const CANNOT_CAST: Self = Self(*b"42846");
     pub const UNDEFINED_FUNCTION: Self = Self(*b"42883");
+    pub const RESERVED_NAME: Self = Self(*b"42939");
     pub const UNDEFINED_TABLE: Self = Self(*b"42P01");
     pub const UNDEFINED_PARAMETER: Self = Self(*b"42P02");
     pub const DUPLICATE_PORTAL: Self = Self(*b"42P03");
     pub const DUPLICATE_STATEMENT: Self = Self(*b"42P05");
+    pub const DUPLICATE_SCHEMA: Self = Self(*b"42P06");
     pub const DUPLICATE_TABLE: Self = Self(*b"42P07");
     pub const NO_SUCH_KEY: Self = Self(*b"42P10");
     pub const INVALID_DEFINITION: Self = Self(*b"42P16");

@@ -21,6 +21,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use cortado_http::Sessions;
 use cortado_protocol::client::{BatchReply, ClientResponse};
 use cortado_protocol::version::Protocols;
 use cortado_session::lock;
@@ -48,7 +49,7 @@ const REQUESTS: usize = 1024;
 const CONNECTIONS: usize = 1024;
 
 /// The settings of the port for clients.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct ClientsConfig<'c> {
     /// Its address.
     pub bind: SocketAddr,
@@ -58,6 +59,8 @@ pub struct ClientsConfig<'c> {
     pub protocols: Protocols,
     /// Most bytes of requests, and as many of batches, that are read and not answered.
     pub room: usize,
+    /// Runs the statements that clients leave to this node.
+    pub sessions: Option<&'c Sessions>,
 }
 
 /// The port for clients. Dropping it closes the port; [`Clients::stop`] also waits for the tasks.
@@ -75,7 +78,7 @@ impl Clients {
     /// # Errors
     /// If the port or the certificates can't be used.
     pub fn start(
-        ClientsConfig { bind, tls, protocols, room }: ClientsConfig<'_>,
+        ClientsConfig { bind, tls, protocols, room, sessions }: ClientsConfig<'_>,
         history: History,
         chaos: Option<Chaos>,
         meters: Arc<Meters>,
@@ -87,6 +90,7 @@ impl Clients {
             events,
             history,
             chaos,
+            sessions: sessions.cloned(),
             meters,
             waiting: Mutex::default(),
             next_ticket: AtomicU64::new(1),

@@ -349,7 +349,7 @@ impl World {
         let needed = usize::from(self.config.min_copies);
         self.may_lose_a_copy()
             && self.copies.may_lose_unacknowledged(node, needed)
-            && (self.scenario.sessions == 0
+            && (self.scenario.sessions == 0 && !self.scenario.grants
                 || self.replaced.is_none_or(|last| self.has_rejoined(last)))
     }
 

@@ -21,6 +21,7 @@ mod disk;
 mod event;
 mod faults;
 mod gossip;
+mod granting;
 mod hosted;
 mod job;
 mod links;

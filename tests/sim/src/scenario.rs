@@ -76,6 +76,8 @@ pub struct Scenario {
     pub sessions: usize,
     /// How many of them are writers, which change rows in transactions. The others load whole files.
     pub writers: usize,
+    /// Whether a client grants and revokes, and checks what a member gets.
+    pub grants: bool,
     /// Whether the writers change streams, too.
     pub metering: Option<Metering>,
     /// Share of their transactions after which they make a snapshot or a backup.
@@ -197,6 +199,7 @@ impl Scenario {
             sessions: 0,
             writers: 0,
             metering: None,
+            grants: false,
             moments: 0.0,
             hesitation: None,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),

@@ -23,6 +23,7 @@ use crate::agenda::Agenda;
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
+use crate::granting::granter;
 use crate::hosted::{Call, Host, Returned, START_MS, owner_of};
 use crate::job::{Habits, JobClient};
 use crate::loss;
@@ -186,6 +187,7 @@ impl World {
             false => Actor::Hosted(Box::new(writer(seed, number, &scenario, Rc::clone(&journal)))),
         };
         clients.extend((0..scenario.sessions).map(session));
+        clients.extend(scenario.grants.then(|| Actor::Hosted(Box::new(granter(scenario.nodes)))));
         if scenario.publishers > 0 {
             let StreamClients { producers, analyst, owner } =
                 StreamClients::new(seed, &scenario, job(clients.len()));

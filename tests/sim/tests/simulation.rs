@@ -601,6 +601,13 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
 }
 
 #[test]
+fn a_grant_and_a_revocation_hold_for_the_next_statement_at_any_node() {
+    for seed in 0..30 {
+        run(seed, Scenario::with_grants(seed));
+    }
+}
+
+#[test]
 fn the_first_commit_of_an_outbox_keeps_the_correction_of_the_last_lane() {
     for seed in [9_800_140, 9_800_321] {
         assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);

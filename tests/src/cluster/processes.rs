@@ -195,7 +195,12 @@ impl Cluster {
         }
     }
 
-    pub(super) fn node(&self, name: &str) -> NodeFolder {
+    /// The folder of a node.
+    ///
+    /// # Panics
+    /// If there is none.
+    #[must_use]
+    pub fn node(&self, name: &str) -> NodeFolder {
         let named = |node: &NodeFolder| node.name().as_str() == name;
         self.nodes().into_iter().find(named).unwrap_or_else(|| panic!("there is no {name}"))
     }

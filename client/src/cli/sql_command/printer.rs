@@ -134,6 +134,7 @@ impl Printer {
             Answer::Vacuumed => {
                 "compacted; the old parts are deleted once nobody reads them".to_owned()
             }
+            Answer::Done(what) => what.clone(),
             Answer::Committed => "committed".to_owned(),
             Answer::RolledBack => "rolled back".to_owned(),
             Answer::Defined { kind, name } => format!("created the {kind} {name}"),

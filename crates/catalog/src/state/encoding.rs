@@ -7,6 +7,7 @@ use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::State;
+use crate::notes::Notes;
 use crate::writes::Writes;
 
 /// No state has this version.
@@ -25,11 +26,19 @@ impl Serialize for State {
             && self.writes == Writes::default()
             && self.purged == 0
             && self.reservations.is_empty()
+            && self.notes == Notes::default()
         {
             true => (self.version, Common(self)).serialize(serializer),
             false => (
                 MARK,
-                (&self.outboxes, &self.writes, self.purged, &self.reservations, self.version),
+                (
+                    &self.outboxes,
+                    &self.writes,
+                    self.purged,
+                    &self.reservations,
+                    &self.notes,
+                    self.version,
+                ),
                 Common(self),
             )
                 .serialize(serializer),
@@ -54,13 +63,16 @@ impl<'de> Visitor<'de> for EitherLayout {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<State, A::Error> {
         let short = || A::Error::invalid_length(0, &self);
-        let (outboxes, writes, purged, reservations, version) =
+        let (outboxes, writes, purged, reservations, notes, version) =
             match fields.next_element()?.ok_or_else(short)? {
                 MARK => fields.next_element()?.ok_or_else(short)?,
-                version => (Default::default(), Writes::default(), 0, Default::default(), version),
+                version => {
+                    let (outboxes, writes, reservations, notes) = Default::default();
+                    (outboxes, writes, 0, reservations, notes, version)
+                }
             };
         let Decoded(mut common) = fields.next_element()?.ok_or_else(short)?;
         common.objects.begin_at(version);
-        Ok(State { version, outboxes, writes, purged, reservations, ..common })
+        Ok(State { version, outboxes, writes, purged, reservations, notes, ..common })
     }
 }

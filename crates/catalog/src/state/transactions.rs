@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Access, Keys, NameId, Transaction};
+use cortado_protocol::catalog::{Access, Keys, NameId, Transaction, schema_of};
 use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
@@ -98,6 +98,11 @@ impl State {
             self.outboxes.entry(*id).and_modify(|outbox| outbox.reserved = Some(reservation));
         }
         self.note_writes(transaction);
+        transaction
+            .moves_notes
+            .into_iter()
+            .for_each(|up_to| self.notes.forget(up_to, self.version));
+        transaction.notes.iter().for_each(|note| self.notes.add(self.version, note));
         commit.drops.iter().for_each(|id| self.drop_object(*id));
         commit.edits.iter().for_each(|edit| self.edit(edit));
         commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
@@ -146,6 +151,7 @@ impl State {
     ) -> Verdict {
         let Transaction { commit, streams, .. } = transaction;
         if client.is_some_and(|client| self.owners(transaction).any(|owner| owner != client))
+            || client.and(sharer).is_some() && self.needs_trust(transaction)
             || !commit.edits.iter().all(is_well_formed)
             || !streams.values().all(streams::is_well_formed)
         {
@@ -168,6 +174,16 @@ impl State {
         } else {
             Verdict::Committed
         }
+    }
+
+    /// Whether a transaction gives a name in a schema, or moves the notes. A session of a node checks the right to that.
+    fn needs_trust(&self, Transaction { commit, moves_notes, .. }: &Transaction) -> bool {
+        let enters_schema = |Edit { object, heading, .. }: &Edit| {
+            heading.as_ref().is_some_and(|Heading { name, .. }| {
+                schema_of(name).is_some() && self.name_of(*object) != Some(name)
+            })
+        };
+        moves_notes.is_some() || commit.edits.iter().any(enters_schema)
     }
 
     /// Nobody writes what another session has reserved. Waiting is in vain if that one is about to change what was read.
@@ -227,7 +243,7 @@ impl State {
             && self.has_free_names(commit)
     }
 
-    /// Whether another session has reserved what a transaction changes, or a stream is behind.
+    /// Whether another session has reserved what a transaction changes, or a stream or the notes are behind.
     fn must_wait(&self, transaction: &Transaction) -> bool {
         let Commit { drops, edits, reserves, session, .. } = &transaction.commit;
         let edited =
@@ -241,6 +257,7 @@ impl State {
             .filter_map(reservation)
             .any(|reserved| reserved.session != *session)
             || transaction.appended().any(|stream| self.is_behind(stream))
+            || !transaction.notes.is_empty() && self.notes.is_full()
     }
 
     /// Whether the parts of an edit are where it expects them.

@@ -16,7 +16,7 @@ use cortado_protocol::view::{Succession, ViewOptions, ViewResponse, ViewSpec};
 use cortado_stream::Webhook;
 
 use super::answer::{not_ended, now};
-use super::checks::{check_definition, check_webhook};
+use super::checks::{check_definition, check_webhook, is_name};
 use crate::errors::{is_to_end, just_begun};
 use crate::stream::Stream;
 
@@ -26,7 +26,7 @@ pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEnt
     let name =
         [log.brief.as_ref().map_or("", |brief| Name::prefix(brief.plan_name())), &name].concat();
     if name.len() > NAME_BYTES
-        || !name[Name::prefix(&name).len()..].chars().all(|c| c.is_alphanumeric() || c == '_')
+        || !is_name(facts, &name[Name::prefix(&name).len()..])
         || name.is_empty()
     {
         return Err(ClientError::bad_input(format!(

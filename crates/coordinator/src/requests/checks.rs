@@ -39,10 +39,15 @@ pub(super) fn check_definition(
     Ok(check_webhook(facts, log, spec)?)
 }
 
+/// Whether a name has only letters, digits and `_`, and so does the schema before it.
+pub(super) fn is_name(facts: &Facts, name: &str) -> bool {
+    let mut parts = name.splitn(if facts.has_protocol_25() { 2 } else { 1 }, '.');
+    parts.all(|part| part.chars().all(|c| c.is_alphanumeric() || c == '_'))
+}
+
 fn check(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError> {
     let ViewSpec { name, definition, .. } = spec;
-    let is_plain = (1..=NAME_BYTES).contains(&name.len())
-        && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+    let is_plain = (1..=NAME_BYTES).contains(&name.len()) && is_name(facts, name);
     if !is_plain || RESERVED.contains(&name.as_str()) {
         return Err(ClientError::bad_input(format!(
             "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",

@@ -16,6 +16,15 @@ pub(crate) enum Applied {
     Keep { changed: bool },
 }
 
+pub(crate) fn needs_protocol_25(request: &AccessRequest) -> bool {
+    match request {
+        AccessRequest::Add(token) | AccessRequest::AddWithScram(token, _) => {
+            token.role == Role::Member
+        }
+        other => matches!(other, AccessRequest::AddExpiring(..)),
+    }
+}
+
 /// Applies a request to the list.
 pub(crate) fn apply(access: &mut Access, request: AccessRequest, has_protocol_25: bool) -> Applied {
     let refuse = |kind, message| {
@@ -26,8 +35,8 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest, has_protocol_25
         AccessRequest::ListExpiring => {
             return list(access, frame::to_postcard(&(access.scopes(), access.expiries())));
         }
-        AccessRequest::AddExpiring(..) if !has_protocol_25 => {
-            let message = "a token that expires needs protocol 25: upgrade all nodes first; see `cortado nodes`";
+        _ if !has_protocol_25 && needs_protocol_25(&request) => {
+            let message = "a member's token, or one that expires, needs protocol 25: upgrade all nodes first; see `cortado nodes`";
             return refuse(ErrorKind::BadInput, message.to_owned());
         }
         AccessRequest::AddExpiring(token, streams, keys, unix_ms) => {

@@ -23,7 +23,7 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        if matches!(request, AccessRequest::AddExpiring(..)) {
+        if tokens::needs_protocol_25(&request) {
             self.fix_protocol();
         }
         let has_protocol_25 = self.facts.has_protocol_25();

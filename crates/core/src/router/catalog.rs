@@ -80,7 +80,9 @@ impl Core {
         self.fix_protocol();
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         match request {
-            CatalogRequest::Transact(_) if !self.facts.has_protocol_25() => {
+            CatalogRequest::Transact(_) | CatalogRequest::Note(_)
+                if !self.facts.has_protocol_25() =>
+            {
                 return self.out.reply(ticket, requests::not_upgraded());
             }
             CatalogRequest::List { .. } | CatalogRequest::Read { .. } if self.reads_stale() => {
@@ -95,7 +97,7 @@ impl Core {
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}
         }
-        let change = requests::change(&caller, &request, self.facts.has_protocol_25());
+        let change = requests::change(&self.facts, &caller, &request);
         self.ask_catalog(change, Waiter::Client(ticket, caller, request));
     }
 

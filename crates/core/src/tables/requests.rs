@@ -1,12 +1,21 @@
 //! Answers clients from a state of the catalog that the leader has confirmed.
 
+use std::collections::BTreeMap;
+
 use cortado_catalog::{Change, Conflict, State};
-use cortado_engine::sql::SqlState;
+use cortado_engine::sql::{HIDDEN, SqlState};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Listing, NameId, Objects, Transaction, Verdict};
+use cortado_protocol::catalog::{
+    CatalogRequest, Commit, Listing, Name, NameId, Note, Objects, RIGHTS, Transaction, Verdict,
+    schema_of,
+};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::facts::Facts;
 
 /// The answer to a client that goes on without the catalog.
 pub(crate) fn outdated() -> ClientError {
@@ -31,26 +40,64 @@ pub(crate) fn not_begun() -> ClientResponse {
 }
 
 /// The change of a request that needs no read before it.
-pub(crate) fn change(
-    caller: &Caller,
-    request: &CatalogRequest,
-    has_protocol_25: bool,
-) -> Option<Change> {
+pub(crate) fn change(facts: &Facts, caller: &Caller, request: &CatalogRequest) -> Option<Change> {
     let client = (caller.role != Role::Admin).then(|| caller.name.clone());
+    let signed = |note: &Note| note.signed(&caller.name, facts.wall_ms);
+    let transact = |mut transaction: Box<Transaction>, client| {
+        if transaction.notes.is_empty() {
+            transaction.notes = implied_notes(facts.catalog.state(), &transaction.commit);
+        }
+        transaction.notes.iter_mut().for_each(|note| *note = signed(note));
+        Change::Transact { transaction, client }
+    };
     match request {
         // Only that form counts against the client's share.
-        CatalogRequest::Commit(commit) if has_protocol_25 => {
-            Some(Change::Transact { transaction: Box::new((**commit).clone().into()), client })
+        CatalogRequest::Commit(commit) if facts.has_protocol_25() => {
+            Some(transact(Box::new((**commit).clone().into()), client))
         }
         CatalogRequest::Commit(commit) => {
             Some(Change::Transaction { commit: commit.clone(), client })
         }
-        CatalogRequest::Transact(transaction) => {
-            Some(Change::Transact { transaction: transaction.clone(), client })
-        }
+        CatalogRequest::Transact(transaction) => Some(transact(transaction.clone(), client)),
+        CatalogRequest::Note(note) => Some(Change::Note(Box::new(signed(note)))),
         CatalogRequest::Hold(lease) => Some(Change::Hold(*lease)),
         _ => None,
     }
+}
+
+/// What a commit without notes drops and creates.
+fn implied_notes(state: Option<&State>, Commit { id, drops, edits, .. }: &Commit) -> Vec<Note> {
+    let dropped = drops.iter().filter_map(|object| state?.name_of(*object)).collect();
+    let created = edits.iter().filter(|edit| edit.creates).flat_map(|edit| &edit.heading);
+    let note = |(action, mut names): (&str, Vec<&str>)| {
+        names.retain(|name| !name.starts_with(HIDDEN));
+        let (action, object) = (action.to_owned(), names.join(", "));
+        (!names.is_empty()).then(|| Note { id: *id, action, object, ..Note::default() })
+    };
+    let all = [("DROP", dropped), ("CREATE", created.map(|heading| &*heading.name).collect())];
+    all.into_iter().filter_map(note).collect()
+}
+
+/// Checks the name of a new stream or table that no session of a node has checked.
+pub(crate) fn check_outside_of_schemas(facts: &Facts, name: &str) -> Result<(), ClientError> {
+    #[derive(Deserialize)]
+    struct Rights {
+        schemas: BTreeMap<String, IgnoredAny>,
+    }
+    let has = |schema: &&str| {
+        let rights = facts.catalog.state().and_then(State::rights).map(serde_json::from_str);
+        rights.and_then(Result::ok).is_some_and(|Rights { schemas }| schemas.contains_key(*schema))
+    };
+    schema_of(&name[Name::prefix(name).len()..]).filter(has).map_or(Ok(()), |schema| {
+        Err(ClientError::forbidden(format!(
+            "'{schema}' is a schema, in which only SQL creates something; choose another name"
+        )))
+    })
+}
+
+/// Whether the lists of a caller have the objects of an owner.
+fn sees(caller: &Caller, owner: &str) -> bool {
+    caller.sees(owner) || owner == RIGHTS.0
 }
 
 /// The answer, or the change that has to come before it.
@@ -72,8 +119,8 @@ pub(crate) fn answer(
             return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
         CatalogRequest::Read { wanted, known, .. } => {
-            let changed =
-                known.and_then(|known| state.list_since(known, |owner| caller.sees(owner), wanted));
+            let changed = known
+                .and_then(|known| state.list_since(known, |owner| sees(caller, owner), wanted));
             let (version, is_partial) = (state.version(), changed.is_some());
             let objects = changed.map_or_else(
                 || list(state, caller, wanted),
@@ -86,6 +133,15 @@ pub(crate) fn answer(
         }
         CatalogRequest::Transact(transaction) => return Ok(decided(state, transaction)),
         CatalogRequest::Recover | CatalogRequest::Hold(_) => return Ok(ClientResponse::Accepted),
+        CatalogRequest::Notes(from) => {
+            return Ok(ClientResponse::Notes(state.notes(*from as usize)));
+        }
+        CatalogRequest::Note(note) => {
+            return Ok(match state.has(&Change::Note(note.clone())) {
+                Ok(true) => ClientResponse::Accepted,
+                _ => ClientResponse::Error(error_of(&Conflict::Behind)),
+            });
+        }
         CatalogRequest::Fate(job) => return Ok(ClientResponse::Fate(state.fate(*job))),
         CatalogRequest::FreeUnlisted => Change::FreeUnlisted(state.version()),
         CatalogRequest::Abort(load) => {
@@ -131,7 +187,7 @@ pub(crate) fn decided(state: &State, transaction: &Transaction) -> ClientRespons
 fn list(state: &State, caller: &Caller, wanted: &[JobId]) -> Objects {
     Objects {
         version: state.version(),
-        objects: state.list(|owner| caller.sees(owner), wanted),
+        objects: state.list(|owner| sees(caller, owner), wanted),
         names: state.names().filter(|name| caller.sees(&name.owner)).cloned().collect(),
         is_provisional: false,
     }
@@ -169,7 +225,7 @@ pub(crate) fn error_of(conflict: &Conflict) -> ClientError {
         | Conflict::Merged(_)
         | Conflict::InSnapshot(_) => ErrorKind::Conflict,
         Conflict::Dropped(_) | Conflict::Closed(_) => ErrorKind::NotFound,
-        Conflict::Reserved(_) | Conflict::Overtaken => ErrorKind::Unavailable,
+        Conflict::Reserved(_) | Conflict::Overtaken | Conflict::Behind => ErrorKind::Unavailable,
         Conflict::Crowded(_) => ErrorKind::BadInput,
     };
     ClientError::new(kind, conflict.to_string())

@@ -1,13 +1,13 @@
 //! Compiles `now()` and the other functions that read the session. Each becomes a literal.
 
-use cortado_types::{Context, SqlState, Type, instant};
+use cortado_types::{Context, Element, SqlState, Type, array, instant};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, whole_literal};
 use crate::error::CompileError;
 use crate::generic::Parameters;
-use crate::program::Op;
+use crate::program::{NodeId, Op};
 
 impl Compiler<'_> {
     pub(super) fn context(&mut self, name: &str) -> Result<Context, CompileError> {
@@ -52,6 +52,45 @@ impl Compiler<'_> {
     ) -> Compiled {
         exactly::<0>(name, args)?;
         self.context(name).map(|context| self.text_literal(&text(context)))
+    }
+
+    /// Compiles `token_subject()`, which a generic plan leaves open.
+    pub(crate) fn subject(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        exactly::<0>(name, args)?;
+        let subject = match self.program.remarks.is_generic {
+            true if self.program.remarks.has_subject => {
+                return Ok(self.program.parameter(Parameters::SUBJECT, Type::Text));
+            }
+            true => None,
+            false => self.context(name)?.subject,
+        };
+        Ok(self.text_or_null(subject))
+    }
+
+    pub(crate) fn current_schema(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        exactly::<0>(name, args)?;
+        let first = self.schemas(name)?.into_iter().next();
+        Ok(self.text_or_null(first))
+    }
+
+    pub(crate) fn current_schemas(&mut self, name: &str, [with_system]: [&Expr; 1]) -> Compiled {
+        let all = [vec!["pg_catalog".to_owned()], self.schemas(name)?].concat();
+        let [with, without] = [0, 1].map(|from| {
+            let names = array::of(all[from..].iter().map(|schema| Some(&**schema)));
+            self.program.bytes(&names, Type::Array(Element::Text))
+        });
+        self.truth(with_system).map(|with_system| self.choose(with_system, with, without))
+    }
+
+    fn schemas(&mut self, name: &str) -> Result<Vec<String>, CompileError> {
+        Ok(self.context(name)?.schemas.unwrap_or_else(|| vec!["public".to_owned()]))
+    }
+
+    fn text_or_null(&mut self, text: Option<String>) -> NodeId {
+        match text {
+            Some(text) => self.text_literal(&text),
+            None => self.null(Type::Text),
+        }
     }
 
     /// Compiles `set_config`. A query changes no setting, so the value must be the current one.

@@ -11,7 +11,8 @@ use crate::program::{NodeId, Op};
 
 /// Whether a name without its schema finds the object.
 fn is_visible(object: &CatalogObject) -> bool {
-    object.kind != ObjectKind::Relation || object.schema != "information_schema"
+    object.kind != ObjectKind::Relation
+        || object.schema != "information_schema" && !object.needs_schema
 }
 
 fn shown(object: &CatalogObject) -> String {

@@ -8,11 +8,12 @@ use cortado_session::inside;
 
 use super::abandoned;
 use super::failure::SqlProblem;
+use super::permits::Account;
 use crate::answer::Refused;
 use crate::site::Site;
 
 pub(crate) async fn delete_load(site: &Site, caller: Caller, load: JobId) -> Result<(), Refused> {
-    let permit = site.permits.take(&caller.name).await?;
+    let permit = site.permits.take(Account::of(&caller.name)).await?;
     permit.enter_slow_queue().await?;
     let (inside, data) = (site.inside()?.acting_as(caller), site.data()?.to_owned());
     let deleted = tokio::task::spawn_blocking(move || {

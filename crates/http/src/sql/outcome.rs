@@ -89,6 +89,7 @@ impl Outcome {
             Answer::Defined { name, .. } => changed("created", Some(name), None)?,
             Answer::Updated { table, rows } => changed("updated", Some(table), Some(rows))?,
             Answer::Deleted { table, rows } => changed("deleted", Some(table), Some(rows))?,
+            Answer::Done(what) => changed(&what, None, None)?,
             Answer::Set => changed("set", None, None)?,
             Answer::Vacuumed => changed("vacuumed", None, None)?,
             Answer::Committed => changed("committed", None, None)?,

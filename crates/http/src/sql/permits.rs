@@ -5,16 +5,14 @@
 //! A request that waits for the permit of an upload has none of the slow queue, since the upload before it may need that.
 
 use std::collections::HashMap;
-use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
-use std::task::Poll;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use cortado_session::Allowance;
 use cortado_session::lock;
-use futures_util::future::OptionFuture;
+use futures_util::future::{OptionFuture, poll_immediate};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::shares::{Share, Shares};
@@ -54,7 +52,27 @@ pub(crate) struct Permits {
     memory: Arc<Shares>,
 }
 
-/// How many permits a queue gives out.
+/// To whom work is charged.
+pub(crate) struct Account {
+    name: String,
+    /// That of a derived token.
+    pub(crate) subject: Option<String>,
+    /// Both as one text.
+    pub(crate) key: String,
+}
+
+impl Account {
+    pub(crate) fn new(name: &str, subject: Option<&str>) -> Self {
+        let key = subject.map_or_else(|| name.to_owned(), |subject| format!("{name} {subject}"));
+        Self { name: name.to_owned(), subject: subject.map(str::to_owned), key }
+    }
+
+    pub(crate) fn of(name: &str) -> Self {
+        Self::new(name, None)
+    }
+}
+
+/// How many permits a queue gives out. A subject gets a quarter of a client's, and all subjects of a name get three quarters of the total.
 #[derive(Clone, Copy)]
 struct Limits {
     per_client: usize,
@@ -62,20 +80,20 @@ struct Limits {
 }
 
 struct Queue {
-    per_client: usize,
+    limits: Limits,
     all: Arc<Semaphore>,
     clients: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
 /// A place in a queue, until it is dropped.
 struct Permit {
-    _permits: [OwnedSemaphorePermit; 2],
+    _permits: Vec<OwnedSemaphorePermit>,
 }
 
 /// The permit of a request. A PostgreSQL connection begins and ends it for each query.
 pub(crate) struct RequestPermit {
     permits: Arc<Permits>,
-    client: String,
+    pub(crate) account: Account,
     fast: Mutex<Option<Permit>>,
     /// Its place among those that are slow or wait, and among the slow ones.
     slow: tokio::sync::Mutex<[Option<Permit>; 2]>,
@@ -92,7 +110,7 @@ impl Default for Permits {
 
 impl Permits {
     /// Waits until a request of a client may begin.
-    pub(crate) async fn take(self: &Arc<Self>, client: &str) -> Result<RequestPermit, Refused> {
+    pub(crate) async fn take(self: &Arc<Self>, client: Account) -> Result<RequestPermit, Refused> {
         let permit = self.idle(client);
         tokio::time::timeout(PATIENCE, permit.begin())
             .await
@@ -101,15 +119,15 @@ impl Permits {
     }
 
     /// A request of a client that has entered no queue yet.
-    pub(crate) fn idle(self: &Arc<Self>, client: &str) -> RequestPermit {
+    pub(crate) fn idle(self: &Arc<Self>, account: Account) -> RequestPermit {
         let (fast, slow, upload) = Default::default();
-        RequestPermit { permits: Arc::clone(self), client: client.to_owned(), fast, slow, upload }
+        RequestPermit { permits: Arc::clone(self), account, fast, slow, upload }
     }
 }
 
 impl RequestPermit {
     pub(crate) async fn begin(&self) {
-        let fast = self.permits.fast.take(&self.client).await;
+        let fast = self.permits.fast.take(&self.account).await;
         *lock(&self.fast) = Some(fast);
     }
 
@@ -121,7 +139,7 @@ impl RequestPermit {
 
     /// Counts bytes that the request's name holds without a permit.
     pub(crate) fn hold(&self, bytes: usize) -> Result<Share, Refused> {
-        self.permits.memory.take(&self.client, bytes as u64, HELD_BYTES).ok_or_else(|| {
+        self.permits.memory.take(&self.account.key, bytes as u64, HELD_BYTES).ok_or_else(|| {
             let message = "the prepared statements, cursors and unread rows of your name have their share of this node's \
                            memory, which is at most 256 MiB; close some, or use another node";
             Refused::new(StatusCode::SERVICE_UNAVAILABLE, message)
@@ -146,7 +164,7 @@ impl RequestPermit {
             }
             let enter = async |at: usize, queue: &Queue| {
                 if had[at] {
-                    let permit = queue.take(&self.client).await;
+                    let permit = queue.take(&self.account).await;
                     self.slow.lock().await[at] = Some(permit);
                 }
             };
@@ -166,7 +184,7 @@ impl RequestPermit {
         client: impl Future<Output = T>,
     ) -> T {
         let mut client = pin!(client);
-        if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(client.as_mut().poll(cx))).await {
+        if let Some(outcome) = poll_immediate(client.as_mut()).await {
             return outcome;
         }
         let paused = self.pause(bytes);
@@ -180,7 +198,7 @@ impl RequestPermit {
         let mut slow = self.slow.lock().await;
         if slow[1].is_none() {
             self.admit(&mut slow[0])?;
-            slow[1] = Some(self.permits.slow.take(&self.client).await);
+            slow[1] = Some(self.permits.slow.take(&self.account).await);
         }
         Ok(())
     }
@@ -193,7 +211,8 @@ impl RequestPermit {
     }
 
     fn admit(&self, place: &mut Option<Permit>) -> Result<(), Refused> {
-        let admitted = place.take().or_else(|| self.permits.slow_or_waiting.try_take(&self.client));
+        let admitted =
+            place.take().or_else(|| self.permits.slow_or_waiting.try_take(&self.account));
         *place = Some(admitted.ok_or_else(|| busy("long statements", SLOW_OR_WAITING))?);
         lock(&self.fast).take();
         Ok(())
@@ -209,7 +228,7 @@ impl RequestPermit {
     }
 
     async fn take_upload(&self) {
-        let permit = self.permits.uploads.take(&self.client).await;
+        let permit = self.permits.uploads.take(&self.account).await;
         *lock(&self.upload) = Some(permit);
     }
 
@@ -224,42 +243,55 @@ impl RequestPermit {
         } else {
             (&self.permits.large, 2 * MEMORY)
         };
-        Allowance { memory, time: TIME, turn: Box::new(queue.take(&self.client).await) }
+        Allowance { memory, time: TIME, turn: Box::new(queue.take(&self.account).await) }
     }
 }
 
 fn busy(what: &str, Limits { per_client, total }: Limits) -> Refused {
     let message = format!(
-        "too many {what} run at this node, which takes {per_client} of one name and {total} in all: try again in a moment, or at \
+        "too many {what} run at this node, which takes {per_client} of one name, a quarter as many of one subject, and {total} in all: try again in a moment, or at \
          another node"
     );
     Refused::new(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
 impl Queue {
-    fn new(Limits { per_client, total }: Limits) -> Self {
-        Self { per_client, all: Arc::new(Semaphore::new(total)), clients: Mutex::default() }
+    fn new(limits: Limits) -> Self {
+        Self { limits, all: Arc::new(Semaphore::new(limits.total)), clients: Mutex::default() }
     }
 
-    /// Waits among the client's own requests first, so that no client takes all permits.
-    async fn take(&self, client: &str) -> Permit {
-        let permits =
-            [self.own(client).acquire_owned().await, Arc::clone(&self.all).acquire_owned().await];
-        Permit { _permits: permits.map(|permit| permit.expect("the semaphores are never closed")) }
+    /// Waits among the account's own requests first, so that nobody takes all permits.
+    async fn take(&self, account: &Account) -> Permit {
+        let mut permits = Vec::with_capacity(3);
+        for gate in self.gates(account) {
+            permits.push(gate.acquire_owned().await.expect("the semaphores are never closed"));
+        }
+        Permit { _permits: permits }
     }
 
-    fn try_take(&self, client: &str) -> Option<Permit> {
-        let own = self.own(client).try_acquire_owned().ok()?;
-        Some(Permit { _permits: [own, Arc::clone(&self.all).try_acquire_owned().ok()?] })
+    fn try_take(&self, account: &Account) -> Option<Permit> {
+        let permits = self.gates(account).map(|gate| gate.try_acquire_owned().ok());
+        Some(Permit { _permits: permits.collect::<Option<_>>()? })
     }
 
-    fn own(&self, client: &str) -> Arc<Semaphore> {
+    fn gates(&self, account: &Account) -> impl Iterator<Item = Arc<Semaphore>> + use<> {
+        let Limits { per_client, total } = self.limits;
+        let subjects = || self.own(&format!("{} ", account.name), (3 * total).div_ceil(4));
+        let subjects = account.subject.is_some().then(subjects);
+        let own = self.own(
+            &account.key,
+            if subjects.is_some() { per_client.div_ceil(4) } else { per_client },
+        );
+        [Some(own), subjects, Some(Arc::clone(&self.all))].into_iter().flatten()
+    }
+
+    fn own(&self, client: &str, permits: usize) -> Arc<Semaphore> {
         let mut clients = lock(&self.clients);
         if let Some(own) = clients.get(client) {
             return Arc::clone(own);
         }
         clients.retain(|_, permits| Arc::strong_count(permits) > 1);
-        let own = Arc::new(Semaphore::new(self.per_client));
+        let own = Arc::new(Semaphore::new(permits));
         clients.insert(client.to_owned(), Arc::clone(&own));
         own
     }
@@ -276,25 +308,39 @@ mod tests {
         let (permits, mut requests) = (Arc::new(Permits::default()), Vec::new());
         let mut waiting = Vec::new();
         for _ in 0..SLOW_OR_WAITING.per_client {
-            requests.push(Arc::new(permits.take("ci").await.unwrap()));
+            requests.push(Arc::new(permits.take(Account::of("ci")).await.unwrap()));
             let own = Arc::clone(requests.last().unwrap());
             let mut slow =
                 Box::pin(tokio::task::unconstrained(async move { own.enter_slow_queue().await }));
             waiting.extend((&mut slow).now_or_never().is_none().then_some(slow));
         }
         assert_eq!(waiting.len(), SLOW_OR_WAITING.per_client - SLOW.per_client);
-        let refused = permits.take("ci").await.unwrap().enter_slow_queue().await.unwrap_err();
+        let refused =
+            permits.take(Account::of("ci")).await.unwrap().enter_slow_queue().await.unwrap_err();
         assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
-        permits.take("other").await.unwrap().enter_slow_queue().await.unwrap();
+        permits.take(Account::of("other")).await.unwrap().enter_slow_queue().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_subject_leaves_turns_to_its_siblings_and_all_of_them_leave_some_to_other_names() {
+        let permits = Permits::default();
+        let all_for = |name, subject: Option<&str>| {
+            Vec::from_iter(std::iter::from_fn(|| {
+                permits.fast.try_take(&Account::new(name, subject))
+            }))
+        };
+        let taken = Vec::from_iter((0..7).map(|at| all_for("portal", Some(&at.to_string()))));
+        assert_eq!(Vec::from_iter(taken.iter().map(Vec::len)), [8, 8, 8, 8, 8, 8, 0]);
+        assert_eq!(all_for("finance", None).len(), 16);
     }
 
     #[tokio::test]
     async fn an_upload_that_has_stepped_aside_or_paused_goes_on_before_those_behind_it() {
         let permits = Arc::new(Permits::default());
-        let first = permits.take("ci").await.unwrap();
+        let first = permits.take(Account::of("ci")).await.unwrap();
         first.upload().await.unwrap();
         let mut behind = Vec::from_iter((0..2 * SLOW.per_client).map(|at| {
-            let request = permits.idle("ci");
+            let request = permits.idle(Account::of("ci"));
             Box::pin(tokio::task::unconstrained(async move {
                 request.upload().await.unwrap();
                 request.step_aside().await.unwrap();
@@ -315,8 +361,10 @@ mod tests {
     #[tokio::test]
     async fn a_request_that_waits_for_its_client_has_a_share_in_place_of_its_permits() {
         let permits = Arc::new(Permits::default());
-        let [first, second] =
-            [permits.take("ci").await.unwrap(), permits.take("ci").await.unwrap()];
+        let [first, second] = [
+            permits.take(Account::of("ci")).await.unwrap(),
+            permits.take(Account::of("ci")).await.unwrap(),
+        ];
         first.upload().await.unwrap();
         assert!(first.pause(257 << 20).is_err() && second.upload().now_or_never().is_none());
         let mut resumed = pin!(first.pause(200 << 20).unwrap());

@@ -71,7 +71,9 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let _entered = runtime.enter();
         let read = |end: fn(Pipe)| {
-            let (mut pipe, body) = Pipe::open(Arc::new(Permits::default()).idle("ci").into());
+            let (mut pipe, body) = Pipe::open(
+                Arc::new(Permits::default()).idle(crate::sql::permits::Account::of("ci")).into(),
+            );
             pipe.write_all(b"1\n").unwrap();
             end(pipe);
             body.collect().now_or_never().unwrap().map(|all| all.to_bytes())

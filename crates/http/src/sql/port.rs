@@ -5,17 +5,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_engine::sql::SqlState;
+use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
-use cortado_protocol::rights::Caller;
+use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
 use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{
-    Allowance, FileCharge, Observer, Options, Port, Reply, Requests, Session, lock,
+    Allowance, FileCharge, Observer, Options, Port, Reply, Requests, Script, Session, lock,
 };
 use tempfile::TempDir;
 
@@ -23,7 +23,9 @@ use super::abandoned;
 use super::failure::SqlProblem;
 use super::files::TemporaryFiles;
 use super::permits::RequestPermit;
+use super::request::{BRIEF_BYTES, SQL_BYTES};
 use crate::answer::Refused;
+use crate::body::BODY_BYTES;
 use crate::datasets::queried::{Hold, Queried};
 use crate::datasets::sending::Sending;
 use crate::datasets::store::Datasets;
@@ -58,7 +60,7 @@ pub(crate) fn session_of(
     let queried = Arc::new(Queried::new(Arc::clone(&datasets), caller.clone(), dataset));
     let options = Options { data: queried.folder()?, temporary: folder.clone(), ..options };
     let port = SessionPort {
-        inside: site.inside()?.acting_as(caller.clone()),
+        inside: site.inside()?.acting_as(caller.clone()).for_session(),
         datasets,
         queried: Arc::clone(&queried),
         permit: Arc::clone(permit),
@@ -66,10 +68,43 @@ pub(crate) fn session_of(
         folder,
         hold: Mutex::default(),
     };
-    Ok(Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options))
+    Ok(Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options)
+        .for_subject(permit.account.subject.clone()))
 }
 
-pub(crate) fn too_busy(refused: Refused) -> Error {
+/// Parses the statements of a session that outlasts them.
+pub(crate) fn script_of(site: &Site, caller: &Caller, text: &str) -> Result<Script, Error> {
+    if text.len() > SQL_BYTES && bytes_beside_rows(text) > SQL_BYTES {
+        return Err(Error::BadInput(SqlState::LIMIT.with("a query has at most 128 KiB, beside the rows of INSERT … VALUES; send its statements one by one")));
+    }
+    let script = site.shared.script(text)?;
+    if script.statements().iter().any(Statement::is_change) {
+        caller.may(Right::Write)?;
+    }
+    Ok(script)
+}
+
+/// Waits until such a session may work on a message of so many bytes.
+pub(crate) async fn make_room(
+    permit: &RequestPermit,
+    caller: &Caller,
+    bytes: usize,
+) -> Result<(), Error> {
+    if bytes > BODY_BYTES {
+        caller.may(Right::Write)?;
+        permit.upload().await.map_err(too_busy)?;
+    }
+    if bytes > BRIEF_BYTES {
+        permit.enter_slow_queue().await.map_err(too_busy)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn beyond_share(refused: Refused) -> Error {
+    Error::coded(SqlState::LIMIT, refused.into_message())
+}
+
+fn too_busy(refused: Refused) -> Error {
     Error::Unreachable(SqlState::TOO_BUSY.with(refused.into_message()))
 }
 
@@ -86,6 +121,10 @@ impl Requests for SessionPort {
 
     fn caller(&self) -> &Caller {
         self.inside.caller()
+    }
+
+    fn sender(&self) -> &Caller {
+        self.inside.sender()
     }
 
     fn patience(&self) -> Duration {
@@ -148,6 +187,6 @@ impl Port for SessionPort {
     }
 
     fn charge_file(&self) -> Result<Option<Box<dyn FileCharge>>, Error> {
-        self.files.charge(&self.inside.caller().name, &self.datasets).map(Some)
+        self.files.charge(&self.permit.account.key, &self.datasets).map(Some)
     }
 }

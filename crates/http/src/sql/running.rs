@@ -120,10 +120,7 @@ impl Running {
             tracing::warn!(%error, "the job of a statement can't be cancelled");
         }
         let (job, error) = (lock(&notes.remarks).job.clone(), answer.as_ref().err());
-        log_if_slow(&self.site, &self.caller, script, at, began.elapsed(), job.as_deref(), error);
-        if script.statements()[at].is_change() || job.is_some() {
-            self.site.cache.job_changed();
-        }
+        note_end(&self.site, &self.caller, script, at, began.elapsed(), job.as_deref(), error);
         lock(&notes.failure).take().map_or(answer, Err)
     }
 }
@@ -138,7 +135,8 @@ fn write_rows(outcome: Outcome, format: Format, most: u64, mut pipe: Pipe) {
     }
 }
 
-pub(crate) fn log_if_slow(
+/// Logs a statement that was slow, and lets the caches know of a change.
+pub(crate) fn note_end(
     site: &Site,
     caller: &Caller,
     script: &Script,
@@ -151,6 +149,9 @@ pub(crate) fn log_if_slow(
         let (took_ms, statement) = (took.as_millis() as u64, script.outline(at));
         let code = error.map(|error| error.code().to_string());
         tracing::warn!(client = caller.name, took_ms, job, code, statement, "a slow statement");
+    }
+    if script.statements().get(at).is_some_and(Statement::is_change) || job.is_some() {
+        site.cache.job_changed();
     }
 }
 
@@ -185,5 +186,5 @@ fn check_rights(script: &Script, caller: &Caller) -> Result<(), SqlProblem> {
     if caller.name.is_empty() {
         return Err(needs_token().into());
     }
-    Ok(caller.may(Right::Submit).map_err(Error::from)?)
+    Ok(caller.may(Right::Write).map_err(Error::from)?)
 }

@@ -17,7 +17,7 @@ use tracing::Instrument;
 use super::failure::SqlProblem;
 use super::format::Format;
 use super::outcome::SqlResult;
-use super::permits::RequestPermit;
+use super::permits::{Account, RequestPermit};
 use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
@@ -45,7 +45,7 @@ use crate::site::{Shown, Site};
             )),
         (status = 400, body = SqlProblem, description = "a statement or its files have a mistake"),
         (status = 401, body = SqlProblem, description = "no token, or it was revoked"),
-        (status = 403, body = SqlProblem, description = "a reader changes nothing, and reads no files or events"),
+        (status = 403, body = SqlProblem, description = "the role or the grants of the caller do not allow it"),
         (status = 404, body = SqlProblem, description = "there is no such dataset on this node"),
         (status = 406, body = SqlProblem, description = "`Accept` allows none of the formats"),
         (status = 408, body = SqlProblem, description = "the body came too slowly"),
@@ -64,7 +64,7 @@ pub(crate) async fn sql(
     mut body: Body,
 ) -> Result<Response, Refused> {
     let began = Instant::now();
-    let received = read(&site, &caller, &headers, &mut body).await;
+    let received = read(&site, &caller, token.subject(), &headers, &mut body).await;
     let (text, permit) = received.inspect_err(|_| body::drop_meanwhile(body))?;
     let permit = Arc::new(permit);
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
@@ -78,7 +78,7 @@ pub(crate) async fn sql(
     let (respond, response) = oneshot::channel();
     let key = headers.get("idempotency-key").map(|key| str::from_utf8(key.as_bytes()));
     let key = key.transpose().map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
-    let (idempotency_key, revoked) = (key.map(str::to_owned), site.until_revoked(token));
+    let (idempotency_key, revoked) = (key.map(str::to_owned), site.until_revoked(&token));
     let site = Arc::clone(&site);
     let running =
         Running { site, caller, choices, format, idempotency_key, permit, began, respond };
@@ -99,16 +99,18 @@ pub(crate) async fn sql(
 async fn read(
     site: &Site,
     caller: &Caller,
+    subject: Option<&str>,
     headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<(BytesMut, RequestPermit), Refused> {
-    let most = if caller.may(Right::Change).is_ok() { LONG_BYTES } else { BODY_BYTES };
+    let most =
+        if caller.may(Right::Write).is_ok() && subject.is_none() { LONG_BYTES } else { BODY_BYTES };
     let (mut text, declared) = (BytesMut::new(), body::declared_len(headers));
     if declared > most {
         return Err(too_long());
     }
     let is_brief = body::read_on(body, &mut text, BRIEF_BYTES, BODY_TIME).await?;
-    let permit = site.permits.take(&caller.name).await?;
+    let permit = site.permits.take(Account::new(&caller.name, subject)).await?;
     if is_brief {
         return Ok((text, permit));
     }

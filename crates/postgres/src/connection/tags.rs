@@ -1,7 +1,6 @@
 //! The words that end the answer to a statement. Drivers read their counts of rows from them.
 
-use cortado_engine::sql::{Discarded, Statement, ViewChange};
-use cortado_protocol::catalog::ObjectKind;
+use cortado_engine::sql::{Discarded, Statement};
 use cortado_session::Answer;
 
 pub(super) fn of_answer(statement: &Statement, answer: &Answer) -> String {
@@ -29,21 +28,11 @@ pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
         Statement::Declare(..) => "DECLARE CURSOR",
         Statement::Close(_) => "CLOSE CURSOR",
         Statement::DiscardTemporary => "DISCARD TEMP",
-        Statement::CreateTable(new) if !new.constraints.is_empty() => "CREATE TABLE",
+        Statement::CreateTable(new) if new.constraints.is_empty() => {
+            return format!("SELECT {rows}");
+        }
+        other if let Some(words) = other.definition() => words,
         Statement::Truncate(_) => "TRUNCATE TABLE",
-        Statement::AlterTable { .. } => "ALTER TABLE",
-        Statement::CreateQuery { .. } => "CREATE VIEW",
-        Statement::Drop { kind: ObjectKind::Table, .. } => "DROP TABLE",
-        Statement::Drop { .. } => "DROP VIEW",
-        Statement::CreateStream(_) => "CREATE STREAM",
-        Statement::AlterStream { .. } | Statement::AcknowledgeStream(_) => "ALTER STREAM",
-        Statement::DropStream { .. } => "DROP STREAM",
-        Statement::CreateView(_) => "CREATE MATERIALIZED VIEW",
-        Statement::AlterView { change: ViewChange::Refresh, .. } => "REFRESH MATERIALIZED VIEW",
-        Statement::AlterView { .. } | Statement::AcknowledgeView(_) => "ALTER MATERIALIZED VIEW",
-        Statement::DropView { .. } => "DROP MATERIALIZED VIEW",
-        Statement::CreateSnapshot { .. } => "CREATE SNAPSHOT",
-        Statement::DropSnapshot { .. } => "DROP SNAPSHOT",
         Statement::CreateIndex(_) => "CREATE INDEX",
         Statement::DropIndex { .. } => "DROP INDEX",
         Statement::Analyze(_) => "ANALYZE",

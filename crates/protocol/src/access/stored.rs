@@ -32,6 +32,7 @@ enum Role {
     Publisher(Vec<String>),
     WithScram(role::Role, ScramKeys),
     Expiring(role::Role, Option<Vec<String>>, Option<ScramKeys>, u64),
+    Member,
 }
 
 impl From<super::Access> for Access {
@@ -45,6 +46,7 @@ impl From<super::Access> for Access {
                 (role::Role::Client, None) => Role::Client,
                 (role::Role::Reader, None) => Role::Reader,
                 (role::Role::Admin, None) => Role::Admin,
+                (role::Role::Member, None) => Role::Member,
                 (role::Role::Publisher, None) => {
                     Role::Publisher(scopes.remove(&key).unwrap_or_default())
                 }
@@ -64,6 +66,7 @@ impl From<Access> for super::Access {
                 Role::Client => role::Role::Client,
                 Role::Reader => role::Role::Reader,
                 Role::Admin => role::Role::Admin,
+                Role::Member => role::Role::Member,
                 Role::WithScram(role, keys) => {
                     scram.insert(key, keys);
                     role

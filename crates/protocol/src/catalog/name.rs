@@ -8,6 +8,12 @@ use crate::JobId;
 use crate::role::is_admins_stream;
 use crate::view::ViewId;
 
+/// The part of a name before its period. It is a schema if the catalog has one with that name.
+#[must_use]
+pub fn schema_of(name: &str) -> Option<&str> {
+    name.split_once('.').map(|(schema, _)| schema).filter(|schema| !schema.contains(':'))
+}
+
 /// A stream, or one of its views.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct NameId {

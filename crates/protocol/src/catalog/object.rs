@@ -2,9 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::name::schema_of;
 use crate::JobId;
 use crate::part::Part;
 use crate::table::TableState;
+
+/// The owner and the name of the object with the schemas, the roles and the grants. No client can have that name, so only admins and
+/// the sessions of nodes change the object. Every client can read it.
+pub const RIGHTS: (&str, &str) = ("(rights)", "\0rights");
 
 /// An object, or a table whose first load has not ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,10 +31,13 @@ pub struct Object {
 }
 
 impl Object {
-    /// `OWNER:NAME`.
+    /// `OWNER:NAME`, or `SCHEMA.NAME`.
     #[must_use]
     pub fn full_name(&self) -> String {
-        format!("{}:{}", self.owner, self.name)
+        match schema_of(&self.name) {
+            Some(_) => self.name.clone(),
+            None => format!("{}:{}", self.owner, self.name),
+        }
     }
 }
 

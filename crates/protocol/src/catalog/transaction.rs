@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::commit::Commit;
+use super::note::Note;
 use super::object::Stripes;
 use crate::outbox::{Fence, StoredEvents};
 use crate::{Edge, JobId};
@@ -132,6 +133,12 @@ pub struct Transaction {
     /// them, as a change does. The answer waits for its turn, or is `Busy` after a while; the session then keeps its place.
     /// `Stale` says that it has the keys, and that they have changed since its snapshot.
     pub only_reserves: bool,
+    /// What it records of its changes.
+    pub notes: Vec<Note>,
+    /// It has put the notes up to this version into their table. Only an admin's transaction can.
+    pub moves_notes: Option<u64>,
+    /// The name against whose share it counts, if a session of a node sends it for that name.
+    pub sharer: Option<String>,
 }
 
 impl Transaction {

@@ -1,44 +1,65 @@
 //! Looks up the table, the stream or the view that a name of a query stands for.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use cortado_engine::sql::{
     AtSnapshot, CHANGED_BY, INPUT, SqlState, StoredColumn, StreamCut, StreamTable, TEMPORARY,
 };
-use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
+use cortado_protocol::catalog::{Keys, NameId, ObjectKind, schema_of};
 use cortado_protocol::part::{Part, PartKind};
-use cortado_protocol::rights::Right;
+use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 use cortado_stream::{hidden_columns, implied_columns};
 
-use super::pins::{REPLACEMENTS, follow_view, resolve_plain_view};
+use super::changes::add_changes;
+use super::definers::add_plain_view;
+use super::pins::{REPLACEMENTS, follow_view};
+use super::snapshots::add_member;
+use super::wanted::{Wanted, may_query_events};
 use super::{Lookup, Planner};
 use crate::input::{Copied, Input};
-use crate::sources::{EVENTS_OF, Sources, StreamSource, view_name};
+use crate::relation::Relation;
+use crate::sources::{Delegated, EVENTS_OF, Sources, StreamSource, view_name};
 use crate::system::{Layout, Packed};
 use crate::tables::Table;
+use crate::transaction::rights::Outer;
 use crate::views::named::OpenView;
-use crate::{Kind, StatementContext, Transaction, local};
+use crate::{StatementContext, Transaction, local};
 
 impl Planner {
-    /// Adds what has a name to the sources. Returns whether there is such a thing.
+    /// Adds what has a key to the sources. Returns whether there is such a thing.
     pub(super) async fn look_up(
         &mut self,
         txn: &mut Transaction,
         cx: StatementContext<'_>,
-        name: &str,
+        key: &str,
         lookup: Lookup,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
-        match sources.pinned.get(name).copied() {
+        let (name, outer) = begin_lookup(txn, cx, key, sources).await?;
+        let found = self.add(txn, cx, Wanted::new(cx, key, &name), lookup, sources).await;
+        outer.into_iter().for_each(|outer| txn.act_as_before(outer));
+        found
+    }
+
+    async fn add(
+        &mut self,
+        txn: &mut Transaction,
+        cx: StatementContext<'_>,
+        wanted @ Wanted { key, name, .. }: Wanted<'_>,
+        lookup: Lookup,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        match sources.pinned.get(key).copied() {
             Some(NameId { stream, view: None }) => {
-                return add_stream(txn, name, &stream.to_string(), sources).await;
+                return add_stream(txn, Wanted { name: &stream.to_string(), ..wanted }, sources)
+                    .await;
             }
             Some(pinned) => {
-                return Ok(add_cached(txn, name, lookup, Some(pinned), sources)
-                    || add_materialized(txn, name, Some(pinned), sources).await?);
+                return Ok(add_cached(txn, wanted, lookup, sources).await?
+                    || add_materialized(txn, wanted, Some(pinned), sources).await?);
             }
             None => {}
         }
@@ -52,83 +73,120 @@ impl Planner {
         if let Some(layout) = Layout::named(name)
             && (name.contains('.') || txn.kind_of(&format!("{}:{name}", txn.me())).await?.is_none())
         {
-            let Packed { table, blocks } = Box::pin(self.packed(txn, cx, layout, sources)).await?;
-            txn.keep_private(blocks);
-            sources.add_private(name, table);
-            sources.full_names.insert(name.to_owned(), layout.full_name());
+            if layout.is_of_changes() {
+                Box::pin(add_changes(txn, cx, key, sources)).await?;
+            } else {
+                let Packed { table, blocks } =
+                    Box::pin(self.packed(txn, cx, layout, sources)).await?;
+                txn.keep_private(blocks);
+                sources.add_private(key, table);
+            }
+            sources.full_names.insert(key.to_owned(), layout.full_name());
             return Ok(true);
         }
 
         if let Some(at) = AtSnapshot::of(name) {
-            return Box::pin(add_member(txn, cx, at, sources)).await.map(|()| true);
+            return Box::pin(add_member(txn, cx, wanted, at, sources)).await.map(|()| true);
         }
         if let Some(Input::Blocks(rows)) = cx.env.input.clone().filter(|_| name == INPUT) {
-            sources.add_private(name, input_table(txn, name, &rows).await?.stored());
+            sources.add_private(key, input_table(txn, name, &rows).await?.stored());
             return Ok(true);
         }
         if name.starts_with(TEMPORARY)
             && let Some(table) = txn.temporary().named(name)
         {
             let table = Table::of(table, &[])?;
-            sources.add_private(name, cx.original(table.id).unwrap_or(&table).stored());
+            sources.add_private(key, cx.original(table.id).unwrap_or(&table).stored());
             return Ok(true);
         }
         let alias = cx.alias.filter(|(alias, _)| *alias == name).map(|(_, stream)| stream);
-        if let Some(stream) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
-            return add_stream(txn, name, stream, sources).await;
+        if let Some(name) = alias.or_else(|| name.strip_prefix(EVENTS_OF)) {
+            return add_stream(txn, Wanted { name, ..wanted }, sources).await;
         }
-        if add_cached(txn, name, lookup, None, sources) {
+        if add_cached(txn, wanted, lookup, sources).await? {
             return Ok(true);
         }
         if let Some(object) = txn.resolve_public(name).await?.filter(|object| object.exists) {
+            wanted.check(txn, (&object).into()).await?;
             match object.kind {
                 ObjectKind::Table => {
                     let table = txn.table(object.id, &Keys::NONE).await?;
                     let stored = cx.original(table.id).unwrap_or(&table).stored();
-                    sources.catalog.stored.insert(name.to_owned(), stored);
-                    sources.tables.insert(name.to_owned(), table);
+                    sources.catalog.stored.insert(key.to_owned(), stored);
+                    sources.tables.insert(key.to_owned(), table);
                 }
                 ObjectKind::Snapshot => return Ok(false),
-                ObjectKind::View => {
-                    let view = Box::pin(resolve_plain_view(txn, object.id)).await?;
-                    sources.catalog.queries.insert(name.to_owned(), view.query);
-                    sources.pinned.extend(view.ids);
-                }
+                ObjectKind::View => Box::pin(add_plain_view(txn, key, &object, sources)).await?,
             }
-            sources.full_names.insert(name.to_owned(), object.full_name());
+            sources.full_names.insert(key.to_owned(), object.full_name());
             return Ok(true);
         }
         Ok(txn.port().is_some()
-            && (add_stream(txn, name, name, sources).await?
-                || add_materialized(txn, name, None, sources).await?))
+            && (add_stream(txn, wanted, sources).await?
+                || add_materialized(txn, wanted, None, sources).await?))
     }
 }
 
-/// Adds the materialized view that the cache has under a name, unless a plain view has `pinned` another one.
-pub(crate) fn add_cached(
-    txn: &Transaction,
-    name: &str,
+/// The name that a key stands for. If a plain view reads it, the transaction acts as the view's owner from now on.
+pub(crate) async fn begin_lookup<'k>(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    key: &'k str,
+    sources: &Sources,
+) -> Result<(Cow<'k, str>, Option<Outer>), Error> {
+    if let Some(Delegated { name, principal, .. }) = sources.delegated.get(key) {
+        return Ok((name.clone().into(), Some(txn.act_as(principal.clone()).await?)));
+    }
+    let is_exact = |_: &_| sources.pinned.contains_key(key) || Layout::named(key).is_some();
+    let name = match (cx.search_path().filter(|path| !is_exact(path)), AtSnapshot::of(key)) {
+        (None, _) => key.into(),
+        (Some(path), None) => Box::pin(txn.in_path(Some(&path), key)).await?,
+        (Some(path), Some(at)) => {
+            let name = &Box::pin(txn.in_path(Some(&path), at.name)).await?;
+            AtSnapshot { name, ..at }.to_string().into()
+        }
+    };
+    Ok((name, None))
+}
+
+/// Adds the materialized view that the cache has under a name, unless a plain view has pinned another one. The list of the catalog
+/// is only needed if the nodes would not let the caller read that view.
+pub(crate) async fn add_cached(
+    txn: &mut Transaction,
+    wanted @ Wanted { key, name, .. }: Wanted<'_>,
     lookup: Lookup,
-    pinned: Option<NameId>,
     sources: &mut Sources,
-) -> bool {
-    let Some(port) = txn.port() else { return false };
+) -> Result<bool, Error> {
+    let (Some(port), pinned) = (txn.port(), sources.pinned.get(key).copied()) else {
+        return Ok(false);
+    };
     let is_meant = |open: &Arc<OpenView>| {
         lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == open.name_id())
     };
     let Some(view) = txn.shared().views.get(port.caller(), name).filter(is_meant) else {
         txn.shared().views.forget(port.caller(), name);
-        return false;
+        return Ok(false);
     };
+    let (caller, target) = (port.caller(), view.target());
+    let needs_rights = sources.delegated.contains_key(key)
+        || !caller.sees(target.keeper)
+        || caller.role == Role::Client && schema_of(target.name).is_some();
+    if needs_rights {
+        let is_found = |found: Relation| matches!(found, Relation::View(found) if found.name_id() == view.name_id());
+        if pinned.is_none() && !txn.relation(name).await?.is_some_and(is_found) {
+            return Ok(false);
+        }
+        wanted.check(txn, target).await?;
+    }
     sources.is_cached = true;
-    add_view(sources, name, view);
-    true
+    add_view(sources, key, view);
+    Ok(true)
 }
 
 /// Adds the materialized view that a plain view has `pinned`, or else the one with a name.
 async fn add_materialized(
     txn: &mut Transaction,
-    name: &str,
+    wanted @ Wanted { key, name, .. }: Wanted<'_>,
     pinned: Option<NameId>,
     sources: &mut Sources,
 ) -> Result<bool, Error> {
@@ -142,6 +200,10 @@ async fn add_materialized(
             _ => txn.streams().await?.1.view(view_name(name)),
         };
         let Some(named) = found else { break };
+        wanted.check(txn, named.target()).await?;
+        if view_name(name) != name {
+            txn.access().await?.check_owner(named.target())?;
+        }
         opened = named.open(&*port).await?.map(|view| (named, view));
         if opened.is_some() {
             break;
@@ -150,26 +212,27 @@ async fn add_materialized(
     }
     let Some((named, view)) = opened else { return Ok(false) };
     let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
-    sources.full_names.insert(name.to_owned(), full_name);
+    sources.full_names.insert(key.to_owned(), full_name);
     if view.stream.is_running() && view_name(name) == name && named.is_called(name) {
         txn.shared().views.insert(port.caller(), name, Arc::clone(&view));
     }
-    add_view(sources, name, view);
+    add_view(sources, key, view);
     Ok(true)
 }
 
-/// Adds a stream to the sources, under a name of the query.
+/// Adds a stream to the sources.
 pub(crate) async fn add_stream(
     txn: &mut Transaction,
-    name: &str,
-    stream: &str,
+    wanted @ Wanted { key: name, .. }: Wanted<'_>,
     sources: &mut Sources,
 ) -> Result<bool, Error> {
     let (port, directory) = txn.streams().await?;
 
-    let Some(stream) = directory.readable_stream(&*port, stream).await? else {
+    let Some(stream) = directory.readable_stream(&*port, wanted.name).await? else {
         return Ok(false);
     };
+    wanted.check(txn, stream.target()).await?;
+    sources.reads_ungranted_events |= !may_query_events(txn, stream.target()).await?;
     let (schema, schema_set) = stream.complete_schema(&*port).await?;
     let has_windows = !schema.plan.has_columns();
     let (columns, time) = if has_windows {
@@ -189,7 +252,7 @@ pub(crate) async fn add_stream(
         has_windows,
         cut: StreamCut::default(),
     };
-    let full_name = if name == stream.name { &stream.listed.full } else { name };
+    let full_name = if wanted.name == stream.name { stream.full_name() } else { name };
     sources.full_names.insert(name.to_owned(), full_name.to_owned());
     sources.catalog.streams.insert(name.to_owned(), table);
     let retention_ms =
@@ -216,53 +279,7 @@ async fn input_table(txn: &mut Transaction, name: &str, copied: &Copied) -> Resu
     Ok(table)
 }
 
-/// Adds a member of a snapshot to the sources of a query.
-async fn add_member(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-    at: AtSnapshot<'_>,
-    sources: &mut Sources,
-) -> Result<(), Error> {
-    let listed =
-        txn.snapshot_named(at.snapshot).await?.ok_or_else(|| no_such_snapshot(at.snapshot))?;
-    let snapshot = match sources.snapshots.entry(listed.id) {
-        Entry::Occupied(open) => open.into_mut(),
-        Entry::Vacant(place) => place.insert(txn.open_snapshot(&listed).await?),
-    };
-    let (key, full_name) = (at.to_string(), listed.full_name());
-    let member = snapshot.find(&txn.me(), at)?;
-    // The events of a stream are no more open in a snapshot than now.
-    if let Some(port) = txn.port().filter(|_| member.kind == Kind::Stream) {
-        port.caller().may(Right::Submit)?;
-    }
-    if let Some(why) = &member.failure {
-        return Err(Error::Ended(why.clone().reworded(|why| {
-            format!("the snapshot '{}' lacks the view '{}': {why}", listed.name, member.name)
-        })));
-    }
-    for warning in &member.warnings {
-        cx.warn(&format!("at the snapshot '{}', {warning}", listed.name));
-    }
-    match member.query_at(&full_name) {
-        Some(query) => drop(sources.catalog.queries.insert(key.clone(), query)),
-        None => {
-            drop(sources.catalog.stored.insert(key.clone(), snapshot.table(member, &key).stored()))
-        }
-    }
-    sources
-        .full_names
-        .insert(key, AtSnapshot { name: member.full_name(), snapshot: &full_name }.to_string());
-    Ok(())
-}
-
 fn add_view(sources: &mut Sources, name: &str, open: Arc<OpenView>) {
     sources.catalog.views.insert(name.to_owned(), open.view.table(name));
     sources.views.insert(name.to_owned(), open);
-}
-
-pub(crate) fn no_such_snapshot(name: &str) -> Error {
-    Error::coded(
-        SqlState::UNDEFINED_OBJECT,
-        format!("there is no snapshot '{name}'; SHOW SNAPSHOTS lists yours"),
-    )
 }

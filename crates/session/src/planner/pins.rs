@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use cortado_engine::sql::{AtSnapshot, NamedQuery, PUBLIC};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, NameId, Object, ObjectKind};
-use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_protocol::catalog::{Keys, NameId, Object, ObjectKind, schema_of};
+use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use crate::Transaction;
 use crate::plain_view::PlainView;
+use crate::rights::{Principal, Standing};
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::definition_of;
@@ -41,8 +42,32 @@ pub(crate) async fn resolve_plain_view(
     txn: &mut Transaction,
     id: JobId,
 ) -> Result<Resolved, Error> {
-    let PlainView { query, pins } = definition_of(&txn.object(id, &Keys::NONE).await?)?;
-    let mut resolved = Resolved { query, ..Resolved::default() };
+    let (object, access) = (txn.object(id, &Keys::NONE).await?, txn.access().await?);
+    let view = definition_of(&object)?;
+    if access.standing() == Standing::Caller && access.keeps((&object).into()) {
+        return resolve(txn, view).await;
+    }
+    let outer = txn.act_as(Principal::definer(&object.owner, false)).await?;
+    let resolved = resolve(txn, view).await;
+    txn.act_as_before(outer);
+    resolved
+}
+
+async fn resolve(
+    txn: &mut Transaction,
+    PlainView { query, pins }: PlainView,
+) -> Result<Resolved, Error> {
+    let is_moved = |(written, source): &(&String, &String)| {
+        schema_of(source).is_some_and(|schema| !schema.starts_with("pg_"))
+            && written != source
+            && !pins.contains_key(*written)
+            && AtSnapshot::of(source).is_none()
+    };
+    let moved = query.sources.iter().filter(is_moved);
+    let changes = moved
+        .map(|(written, source)| format!("the query says {written}; write {source} there"))
+        .collect();
+    let mut resolved = Resolved { query, changes, ..Resolved::default() };
     for (written, pin) in pins {
         let Some(source) = resolved.query.sources.get_mut(&written) else { continue };
         let (had, found) = (source.clone(), name_now(txn, pin, source).await?);
@@ -76,7 +101,7 @@ async fn name_now(
     let (port, directory) = txn.streams().await?;
     let Some(stream) = directory.stream_or_copy(pin.stream) else { return Ok(None) };
     let (full, by_id, id) = match pin.view {
-        None => (stream.listed.full.clone(), stream.job().to_string(), stream.listed.id),
+        None => (stream.full_name().to_owned(), stream.job().to_string(), stream.listed.id),
         Some(view) => match follow_view(txn, stream.job(), view, had).await? {
             Some(view) => (view.full_name(), view.name_by_id(), view.name_id()),
             None => return Ok(None),
@@ -181,7 +206,10 @@ async fn try_pinning(
 async fn add_pins(txn: &mut Transaction, view: &mut PlainView, owner: &str) -> Result<bool, Error> {
     let ((port, listed), mut is_complete) = (txn.streams().await?, true);
     // A name behind `public.` is stored as its owner has written it.
-    let directory = Directory::new(&Caller::new(owner, Role::Client), Arc::clone(&listed.names));
+    let access = txn.access().await?;
+    let as_owner =
+        Principal { caller: Caller::new(owner, access.caller().role), standing: Standing::Caller };
+    let directory = Directory::new(access.of(as_owner), listed.names);
     for (written, full) in &view.query.sources {
         let is_other = view.pins.contains_key(written)
             || AtSnapshot::of(full).is_some()
@@ -211,5 +239,5 @@ pub(crate) fn pins_of(sources: &Sources) -> BTreeMap<String, NameId> {
     let streams =
         sources.streams.iter().map(|(name, source)| (name.clone(), source.stream.listed.id));
     let views = sources.views.iter().map(|(name, view)| (name.clone(), view.name_id()));
-    streams.chain(views).collect()
+    streams.chain(views).filter(|(key, _)| !sources.delegated.contains_key(key)).collect()
 }

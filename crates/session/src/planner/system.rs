@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::Description;
-use cortado_protocol::rights::Role;
+use cortado_engine::sql::{Context, Description};
 use cortado_sdk::{Error, Reply, blocking};
 
 use super::Planner;
 use crate::sources::Sources;
-use crate::system::{Contents, Inventory, Known, Layout, Packed, Schema, Sheet, contents_of};
+use crate::system::{Contents, Inventory, Known, Layout, Packed, Sheet, Viewer, contents_of};
 use crate::work::{all_of, work_of};
 use crate::{Kind, StatementContext, Transaction};
 
@@ -20,7 +19,7 @@ impl Planner {
         cx: StatementContext<'_>,
         sources: &mut Sources,
     ) -> Result<(), Error> {
-        let mut context = cx.facts(txn.now(), txn.me());
+        let mut context = context_of(txn, cx).await?;
         if sources.catalog.context.is_some() {
             let known = Box::pin(known_objects(txn, cx, sources)).await?;
             context.objects = Some(known.inventory.objects());
@@ -79,14 +78,17 @@ impl Planner {
             let cx = StatementContext::new(cx.env, cx.script, cx.at).aside();
             for relation in &mut inventory.relations {
                 let view = &mut relation.entry;
-                if (view.kind, view.schema) != (Kind::PlainView, Schema::Public) {
+                if view.kind != Kind::PlainView || view.schema.is_system() {
                     continue;
                 }
-                let all = work_of(&all_of(&view.name));
+                let all = work_of(&all_of(&view.schema.qualify(&view.name)));
                 let described = match self.describe_work(txn, cx, &all).await {
-                    Err(Error::Mistake { .. } | Error::BadInput(_) | Error::Incomplete(_)) => {
-                        Description::default()
-                    }
+                    Err(
+                        Error::Mistake { .. }
+                        | Error::BadInput(_)
+                        | Error::Incomplete(_)
+                        | Error::Forbidden(_),
+                    ) => Description::default(),
                     described => described?,
                 };
                 Arc::make_mut(&mut view.shape).columns = described.stored_columns();
@@ -95,6 +97,33 @@ impl Planner {
             Ok(inventory)
         })
     }
+}
+
+/// What functions know of a session, without the objects of the catalog.
+pub(crate) async fn context_of(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Context, Error> {
+    let all = cx.env.variables.all();
+    Ok(Context {
+        now_us: txn.now().as_micros() as i64,
+        user: txn.me(),
+        subject: txn.subject.clone(),
+        schemas: searched(txn, cx).await?,
+        variables: all.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect(),
+        objects: None,
+    })
+}
+
+/// The schemas in which a statement finds names, unless that is `public` alone.
+pub(crate) async fn searched(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Option<Vec<String>>, Error> {
+    let Some(path) = cx.search_path() else { return Ok(None) };
+    let access = txn.access().await?;
+    let schemas = access.searched(&path);
+    Ok((schemas != ["public"]).then(|| schemas.into_iter().map(str::to_owned).collect()))
 }
 
 /// What the session sees. All relations of a query show the same.
@@ -106,14 +135,15 @@ async fn known_objects(
     if let Some(known) = &sources.known {
         return Ok(Arc::clone(known));
     }
-    let is_admin = txn.port().is_none_or(|port| port.caller().role == Role::Admin);
-    let caller = (txn.me(), is_admin);
+    txn.check_complete().await?;
+    let (access, path) = (txn.access().await?, searched(txn, cx).await?);
+    let (caller, viewer) = (access.caller().clone(), Viewer::new(&access, path));
     let (last, shapes) = txn.shared().inventories.get(&caller).unzip();
     let entries = txn.entries(&shapes.unwrap_or_default()).await?;
     cx.warn_all(&entries.warnings);
     let known = match last {
-        Some(last) if last.entries == entries.by_id => last,
-        _ => Arc::new(Known::new(txn.me(), is_admin, entries.by_id)),
+        Some(last) if last.entries == entries.by_id && last.inventory.viewer == viewer => last,
+        _ => Arc::new(Known::new(viewer, entries.by_id)),
     };
     let entry = (Arc::clone(&known), Arc::new(entries.shapes));
     txn.shared().inventories.insert(caller, entry, known.bytes());

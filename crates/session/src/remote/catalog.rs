@@ -101,7 +101,7 @@ impl CatalogClient {
 
     /// Whether a list of the catalog has shown that.
     pub(crate) fn knows_protocol_25(&self) -> bool {
-        self.has_outboxes || self.shared.listing(self.port.caller()).has_outboxes()
+        self.has_outboxes || self.shared.listing(self.port.sender()).has_outboxes()
     }
 
     /// The objects that the caller may see.
@@ -126,16 +126,16 @@ impl CatalogClient {
     pub(crate) fn may_join_group(&self) -> bool {
         !self.has_keys
             && !self.has_reserved
-            && self.shared.listing(self.port.caller()).has_outboxes()
+            && self.shared.listing(self.port.sender()).has_outboxes()
             && !self.port.prefers_nodes()
     }
 
     /// The list of one node, which may lack the latest commits.
     pub(crate) async fn list_lagging(&self) -> Result<Listed, Error> {
-        let listing = self.shared.listing(self.port.caller());
+        let listing = self.shared.listing(self.port.sender());
         let listed = listing.list_lagging(|request| self.ask(request)).await?;
         let listed = listed.filter(|listed| !listed.is_provisional).ok_or_else(Error::stale)?;
-        self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
+        self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
         Ok(listed)
     }
 
@@ -145,7 +145,7 @@ impl CatalogClient {
     }
 
     async fn list_for(&mut self, object: Option<JobId>) -> Result<Listed, Error> {
-        let (began, listing) = (Instant::now(), self.shared.listing(self.port.caller()));
+        let (began, listing) = (Instant::now(), self.shared.listing(self.port.sender()));
         if self.has_outboxes {
             listing.ask_for_outboxes();
         }
@@ -163,7 +163,7 @@ impl CatalogClient {
             match listed {
                 Some(listed) => {
                     if is_new.into_inner() {
-                        self.shared.weigh_listing(self.port.caller(), listing, listed.bytes());
+                        self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
                     }
                     self.seen = Some((listed.version, Instant::now()));
                     return Ok(listed);
@@ -363,6 +363,8 @@ impl CatalogClient {
             (transaction.clone(), transaction.is_change(), self.has_sent);
         let (id, sent_after) = (terms::random(), self.seen.map_or(0, |(version, _)| version));
         named.commit = Commit { id, session: self.reserver, sent_after, ..named.commit };
+        let caller = self.port.caller();
+        named.sharer = (caller != self.port.sender()).then(|| caller.name.clone());
         let request = match self.has_outboxes {
             true => CatalogRequest::Transact(Box::new(named)),
             false => CatalogRequest::Commit(Box::new(named.commit)),

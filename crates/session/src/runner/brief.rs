@@ -145,7 +145,7 @@ impl Run<'_> {
         }
         self.cx.warn_all(&plan.warnings);
         sources.tell(&views, &ranges, self.cx.listener);
-        self.warn_of_views(&sources.views).await?;
+        self.warn_of_views(sources).await?;
         made
     }
 }

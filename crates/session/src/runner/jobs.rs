@@ -6,18 +6,34 @@ use crate::job::{Done, Job, Purpose};
 use crate::{Answer, Event, Run, local};
 
 /// Runs a job to its end.
-pub(crate) async fn run_job(run: &mut Run<'_>, job: Job, purpose: Purpose) -> Result<Done, Error> {
+pub(crate) async fn run_job(
+    run: &mut Run<'_>,
+    mut job: Job,
+    purpose: Purpose,
+) -> Result<Done, Error> {
     run.txn.enter_slow_queue().await?;
+    let files = job.prepared.plan.tables().len();
+    if run.txn.is_veiled() && job.owner.is_empty() {
+        job.owner = run.txn.veiled_owner();
+    }
     let read = job.prepared.plan.wanted_blocks();
     run.txn.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
-    let done = match run.txn.cluster() {
+    let mut done = match run.txn.cluster() {
         None => {
             let blocks = run.txn.own_blocks(&job.prepared.plan);
             local::run(job, blocks, &run.cx.env.options, run.cx.listener).await?
         }
         Some(remote) => remote.run(&job, purpose, run.cx.listener).await?,
     };
-    if !matches!(purpose, Purpose::Transient { keeps: false, .. }) {
+    if run.txn.is_veiled() {
+        // The caller has to hear of the rows of its own files.
+        done.receipt.tables.truncate(files);
+        (done.receipt.queries, done.receipt.cuts) = Default::default();
+        done.receipt.summary = done.receipt.sentence();
+    }
+    if !(matches!(purpose, Purpose::Transient { keeps: false, .. })
+        || run.txn.is_veiled() && files == 0)
+    {
         crate::rejects::tell(&done.receipt, run.cx.listener);
         run.cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
     }

@@ -31,8 +31,10 @@ impl Run<'_> {
     ) -> Result<(), Error> {
         let Some(port) = self.txn.port() else { return Ok(()) };
         let cx = self.cx;
-        for (name, source) in &sources.streams {
-            let Some(table) = sources.catalog.streams.get(name).filter(|table| !table.has_windows)
+        // A count would tell of the events that a view hides.
+        for (key, source) in sources.streams.iter().filter(|(key, _)| !sources.hides(key)) {
+            let name = sources.name_of(key);
+            let Some(table) = sources.catalog.streams.get(key).filter(|table| !table.has_windows)
             else {
                 continue;
             };
@@ -47,7 +49,7 @@ impl Run<'_> {
                     type_name(*ty)
                 ));
             };
-            let counts = match self.count_misfits(table, &added, plan.time_range(name)).await {
+            let counts = match self.count_misfits(table, &added, plan.time_range(key)).await {
                 // The job fails at a node of an earlier release, which can still run the query.
                 Err(Error::Ended(_)) => {
                     for column in &added {
@@ -76,10 +78,10 @@ impl Run<'_> {
         times: Range<i64>,
     ) -> Result<Vec<u64>, Error> {
         let markers: Vec<_> = columns.iter().map(|column| misfit_marker(&column.name)).collect();
-        let work = work_of(&counting(table, &markers, times));
         let time = table.columns.iter().filter(|column| Some(&column.name) == table.time.as_ref());
-        let table =
-            StreamTable { columns: time.cloned().chain(markers).collect(), ..table.clone() };
+        let (name, read) = ("events".to_owned(), time.chain(&markers).cloned().collect());
+        let table = StreamTable { name, columns: read, ..table.clone() };
+        let work = work_of(&counting(&table, &markers, times));
         let catalog =
             Catalog { streams: [(table.name.clone(), table)].into(), ..Catalog::default() };
         let prepared = prepare_again(self.cx, PLAN, &work, &catalog)?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use cortado_engine::Plan;
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{Prepared, SqlState, Statement};
-use cortado_protocol::rights::Role;
+use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
 
 use super::copies::copy_views;
@@ -87,10 +87,11 @@ impl Run<'_> {
             self.cx.statement(),
             Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
         );
-        let may_own = self.txn.port().is_some_and(|port| port.caller().role != Role::Reader);
+        let may_own = self.txn.port().is_some_and(|port| port.caller().may(Right::Submit).is_ok());
         self.runner.keeps
             && is_query
             && may_own
+            && !self.txn.is_veiled()
             && !self.cx.is_aside
             && !self.cx.is_in_block
             && self.cx.with.is_none()

@@ -1,56 +1,73 @@
 //! Warns of a view whose meaning, or whose copy of a joined table, is out of date.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use cortado_engine::sql::StoredTable;
 use cortado_engine::view::{Freshness, View};
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
+use crate::rights::Principal;
+use crate::sources::Sources;
 use crate::views::named::OpenView;
 use crate::{Run, Transaction};
 
 impl Run<'_> {
     /// Warns of the views whose definitions may not mean what they say.
-    pub(crate) async fn warn_of_views(
-        &mut self,
-        views: &BTreeMap<String, Arc<OpenView>>,
-    ) -> Result<(), Error> {
-        for (name, open) in views {
-            self.cx.warn_all(outdated(name, &open.view));
-        }
-        for (view, open) in views {
-            for name in open.view.joined_tables() {
-                let table = match joined_table(self.txn, &name).await {
-                    // The view has its own copy.
-                    Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
-                    table => table?,
-                };
-                let change = match table {
-                    None => "was dropped since, or is not yours to read",
-                    Some(table) => match open.view.freshness(&name, &table) {
-                        Freshness::Stale => "has changed since",
-                        Freshness::SameSize if has_predecessor(&table) => {
-                            "may have been replaced since"
-                        }
-                        Freshness::SameSize | Freshness::Fresh => continue,
-                    },
-                };
-                self.cx.warn(&format!(
-                "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
-                 {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
-            ));
-            }
+    pub(crate) async fn warn_of_views(&mut self, sources: &Sources) -> Result<(), Error> {
+        for (key, open) in &sources.views {
+            let doubts = doubts_of(self.txn, sources.name_of(key), open).await?;
+            sources.warn_of(key, self.cx.listener, doubts);
         }
         Ok(())
     }
 }
 
-async fn joined_table(txn: &mut Transaction, name: &str) -> Result<Option<StoredTable>, Error> {
-    match txn.named(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table)
-    {
+/// These warnings for one view.
+pub(crate) async fn doubts_of(
+    txn: &mut Transaction,
+    view: &str,
+    open: &OpenView,
+) -> Result<Vec<String>, Error> {
+    let mut doubts = Vec::from_iter(outdated(view, &open.view));
+    for name in open.view.joined_tables() {
+        let table = match joined_table(txn, &name, open).await {
+            // The view has its own copy.
+            Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
+            table => table?,
+        };
+        let change = match table {
+            None => "was dropped since, or is not yours to read",
+            Some(table) => match open.view.freshness(&name, &table) {
+                Freshness::Stale => "has changed since",
+                Freshness::SameSize if has_predecessor(&table) => "may have been replaced since",
+                Freshness::SameSize | Freshness::Fresh => continue,
+            },
+        };
+        doubts.push(format!(
+            "the view '{view}' joins the table '{name}' as it was when the view was created, and that table \
+             {change}; REFRESH MATERIALIZED VIEW {view} takes its present rows"
+        ));
+    }
+    Ok(doubts)
+}
+
+/// A caller that reads a view by a grant need not see the tables that it joins.
+async fn joined_table(
+    txn: &mut Transaction,
+    name: &str,
+    view: &OpenView,
+) -> Result<Option<StoredTable>, Error> {
+    let (access, view) = (txn.access().await?, view.target());
+    let outer = match access.keeps(view) {
+        true => None,
+        false => Some(txn.act_as(Principal::definer(view.keeper, false)).await?),
+    };
+    let found = txn.named(name).await;
+    outer.into_iter().for_each(|outer| txn.act_as_before(outer));
+    if found.as_ref().is_ok_and(Option::is_none) {
+        txn.check_complete().await?;
+    }
+    match found?.filter(|object| object.exists && object.kind == ObjectKind::Table) {
         Some(object) => Ok(Some(txn.table(object.id, &Keys::NONE).await?.stored())),
         None => Ok(None),
     }

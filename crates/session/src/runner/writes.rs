@@ -6,6 +6,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::catalog::{CatalogRequest, Fate};
 use cortado_protocol::part::PartId;
+use cortado_protocol::rights::Right;
 use cortado_protocol::{JobId, content_hash};
 use cortado_sdk::Error;
 
@@ -33,6 +34,9 @@ impl Run<'_> {
         table: &mut Table,
         Step { mut write, sources, searched }: Step,
     ) -> Result<Written, Error> {
+        if self.txn.principal().caller.may_with(Right::Change, &table.owner).is_err() {
+            self.txn.veil();
+        }
         let first = match write.origin {
             // No id stands for the rows of several changes.
             _ if self.cx.with.is_some() => None,
@@ -52,6 +56,7 @@ impl Run<'_> {
         let work = Work::Write(Box::new(write));
         let kept = first.filter(|_| {
             self.runner.keeps
+                && !self.txn.is_veiled()
                 && table.temporary.is_none()
                 && !cx.is_in_block
                 && self.txn.port().is_some()
@@ -100,7 +105,7 @@ impl Run<'_> {
                 self.runner.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));
         }
         let written: Written = done.loaded()?;
-        if let Some(load) = kept.filter(|_| done.job.is_none()) {
+        if let Some(load) = kept.filter(|_| done.job.is_none() && !self.txn.is_veiled()) {
             let job = Job { owner: table.owner.clone(), ..Job::without_files(prepared) };
             let spec = job.spec(load.job(), written.rows.slots);
             self.runner.own_load =

@@ -25,7 +25,7 @@ const INPUT_BYTES: usize = 1 << 20;
 /// A transaction block.
 #[derive(Default)]
 pub(super) struct Block {
-    is_read_only: bool,
+    pub(super) is_read_only: bool,
     pub(super) has_failed: bool,
     /// Those of the session before it, to which a rollback returns.
     pub(super) variables: Variables,
@@ -79,6 +79,11 @@ impl Block {
             variables: self.variables.clone(),
             ..Self::default()
         }
+    }
+
+    /// What stands in for a block that a node runs.
+    pub(super) fn elsewhere(variables: Variables, has_failed: bool) -> Self {
+        Self { has_failed, variables, ..Self::default() }
     }
 
     /// Takes the savepoints that its statements have made when they ran again.

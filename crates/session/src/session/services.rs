@@ -7,7 +7,7 @@ use cortado_dataset::Depth;
 use cortado_engine::sql::{Description, Statement, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind};
+use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind, RIGHTS};
 use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::part::PartId;
 use cortado_sdk::{Error, Reply};
@@ -15,13 +15,17 @@ use cortado_sdk::{Error, Reply};
 use super::{Call, Session};
 use crate::input::InputWriter;
 use crate::planner::pins::pin_views;
+use crate::rights::Rights;
 use crate::rows::RowsWriter;
 use crate::statements::description::{describe_statement, input_writer};
+use crate::statements::notes::move_notes;
 use crate::statements::queries::{Planned, plan_reports};
 use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
+use crate::stream_rights::StreamRights;
 use crate::streams::outbox;
+use crate::tables::definition_of;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Listener, Script, losses};
 
@@ -37,6 +41,9 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub fn names(&mut self) -> Reply<'_, BTreeSet<String>> {
         Box::pin(async move {
+            if self.is_at_node() {
+                return Ok(BTreeSet::new());
+            }
             self.txn.begin_statement();
             let names = self.txn.names().await;
             self.end_unless_in_block();
@@ -50,6 +57,9 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub fn loss_of<'a>(&'a mut self, statement: &'a Statement) -> Reply<'a, Option<String>> {
         Box::pin(async move {
+            if self.is_at_node() {
+                return Ok(losses::of_unknown(statement));
+            }
             self.txn.begin_statement();
             let loss = losses::of_statement(&mut self.txn, statement).await;
             self.end_unless_in_block();
@@ -196,6 +206,46 @@ impl Session {
         Box::pin(async move { pin_views(&mut self.txn, settled).await })
     }
 
+    /// Moves the notes of `cortado_changes` from the catalog into their table, if there are more than so many.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`]. The notes are kept in any case.
+    pub fn move_notes(&mut self, more_than: usize) -> Reply<'_, ()> {
+        Box::pin(
+            async move { move_notes(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), more_than).await },
+        )
+    }
+
+    /// What the caller may do with the streams, by the present grants.
+    ///
+    /// # Errors
+    /// Like [`Requests::ask`](crate::Requests::ask).
+    pub fn stream_rights(&mut self) -> Reply<'_, StreamRights> {
+        Box::pin(async move {
+            self.txn.end();
+            self.txn.begin_statement();
+            let directory = self.txn.streams().await;
+            self.txn.end();
+            Ok(StreamRights::new(directory?.1))
+        })
+    }
+
+    /// Adds the schemas and the roles of a backup's object with the rights, and the grants of what gets these new ids.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub fn import_rights<'a>(
+        &'a mut self,
+        rights: &'a Object,
+        ids: &'a BTreeMap<JobId, JobId>,
+    ) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let backup: Rights = definition_of(rights)?;
+            let restored = |rights: &mut Rights| rights.restore(&backup, ids);
+            self.txn.sibling().commit_rights(restored).await
+        })
+    }
+
     /// The objects of one version of the catalog without their contents, and its streams and views. The parts of that
     /// version stay until the next call.
     ///
@@ -242,6 +292,7 @@ impl Session {
     pub fn export<'a>(&'a mut self, object: &'a Object) -> Reply<'a, Object> {
         Box::pin(async move {
             match object.kind {
+                _ if object.owner == RIGHTS.0 => self.txn.object(object.id, &Keys::NONE).await,
                 ObjectKind::Table => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
                 ObjectKind::View | ObjectKind::Snapshot => {
                     self.txn.object(object.id, &Keys::NONE).await

@@ -80,6 +80,9 @@ impl Session {
             Ok(Answer::Unchanged)
         };
         self.end_unless_in_block();
+        if statement.is_change() {
+            self.txn.check_writer().inspect_err(|_| self.fail_transaction())?;
+        }
         let cx = self.lend(call).cx;
         check_repeatable(cx)?;
         if cx.env.options.detach {

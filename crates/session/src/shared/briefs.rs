@@ -109,6 +109,7 @@ impl Briefs {
         let columns: usize =
             catalog.stored.values().map(|table| table.columns.len()).chain(of_views).sum();
         let bytes = texts(work, catalog.with.as_ref()).map(String::len).sum::<usize>()
+            + catalog.queries.values().map(|view| 2 * view.text.len()).sum::<usize>()
             + 512 * columns
             + if let Verdict::Generic(plan) = &known.verdict { plan.bytes } else { 0 };
         self.0.insert(key, Arc::new(known), bytes);

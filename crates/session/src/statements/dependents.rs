@@ -7,8 +7,7 @@ use cortado_engine::sql::{self, Catalog, HIDDEN, Unprepared, Work};
 use cortado_engine::view::View;
 use cortado_engine::{Field, Plan};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
-use cortado_protocol::rights::Right;
+use cortado_protocol::catalog::{Keys, NameId};
 use cortado_sdk::Error;
 
 use super::plain_views::{check_views, has_dependents, may_see};
@@ -56,12 +55,12 @@ async fn find_readers(
     streams: &[JobId],
     is_wanted: impl Fn(NameId) -> bool,
 ) -> Result<Vec<Reader>, Error> {
-    if run.txn.all(ObjectKind::View).await?.is_empty() {
+    if run.txn.dependents().await?.is_empty() {
         return Ok(Vec::new());
     }
     pin_views(run.txn, &mut BTreeMap::new()).await?;
     let mut readers = Vec::new();
-    for (name, id) in run.txn.all(ObjectKind::View).await? {
+    for (name, id) in run.txn.dependents().await? {
         let object = run.txn.object(id, &Keys::NONE).await?;
         let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
         let may_read =
@@ -72,7 +71,10 @@ async fn find_readers(
         let full_name = object.full_name();
         let work = work_of(&all_of(&full_name));
         let prepare = |catalog: &Catalog| sql::prepare(PLAN, &work, catalog);
-        let found = match run.aside().plan(prepare).await {
+        let outer = run.txn.inspect().await?;
+        let planned = run.aside().plan(prepare).await;
+        run.txn.act_as_before(outer);
+        let found = match planned {
             // It can't be read as it is.
             Err(Error::Mistake { .. }) => continue,
             planned => planned?.1,
@@ -103,10 +105,6 @@ pub(super) async fn drop_readers(
             first.name, first.sources[0]
         );
         return Err(has_dependents(message));
-    }
-    let (port, directory) = run.txn.streams().await?;
-    for stream in directory.with_data().iter().filter(|stream| streams.contains(&stream.job())) {
-        port.caller().may_with(Right::Change, &stream.listed.owner)?;
     }
     let mut gone = Vec::new();
     for Reader { id, name, full_name, .. } in readers {

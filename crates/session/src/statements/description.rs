@@ -12,10 +12,11 @@ use cortado_sdk::{Error, Reply};
 use cortado_stream::Column;
 
 use super::execute;
+use super::qualifying::qualify;
 use crate::answer::{Answer, Stage};
 use crate::input::{InputWriter, fields_for};
 use crate::local::scratch::TemporaryFiles;
-use crate::names::target_table;
+use crate::names::{check_target, target_table};
 use crate::rows::RowsWriter;
 use crate::tables::clauses_of;
 use crate::with_scope::{EarlierParts, WithScope};
@@ -48,6 +49,8 @@ pub(crate) async fn input_writer(
     run: &mut Run<'_>,
     columns: &[(String, Type)],
 ) -> Result<InputWriter, Error> {
+    let qualified = qualify(run).await?;
+    let run = &mut run.with(StatementContext { qualified: qualified.as_ref(), ..run.cx });
     let Some(Statement::CopyIn(insert, _)) = run.cx.statement() else {
         return Err(Error::bad_input("only COPY … FROM STDIN takes rows"));
     };
@@ -58,6 +61,9 @@ pub(crate) async fn input_writer(
         let (zone, owner) = (run.cx.env.variables.zone(), client_key(&run.txn.me()));
         return Ok(InputWriter::of_blocks(fields, zone, owner, scratch));
     }
+    if let Some(relation) = run.txn.relation(&insert.name).await? {
+        check_target(run, relation.target()).await?;
+    }
     let times = time_readers(run.txn, &insert.name, columns).await?;
     Ok(InputWriter::of_events(
         RowsWriter::new(run.cx.folder(), columns.len(), run.txn.port().as_deref())?,
@@ -66,6 +72,12 @@ pub(crate) async fn input_writer(
 }
 
 pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description, Error> {
+    let is_definition = run.cx.statement().and_then(Statement::definition).is_some();
+    let qualified = if is_definition { None } else { qualify(run).await? };
+    describe(&mut run.with(StatementContext { qualified: qualified.as_ref(), ..run.cx })).await
+}
+
+async fn describe(run: &mut Run<'_>) -> Result<Description, Error> {
     let (mut works, mut all) = (Vec::new(), Description::default());
     let is_open = run.cx.env.options.parameters.contains(&Parameter::Open);
     match run.cx.statement() {
@@ -120,7 +132,7 @@ fn describe_with<'a>(run: &'a mut Run<'_>, with: &'a With) -> Reply<'a, Descript
             let scope = WithScope { part, earlier: &earlier, changed: None };
             let cx = StatementContext { with: Some(&scope), ..run.cx };
             let parameters = all.parameters;
-            all = describe_statement(&mut run.with(cx)).await?;
+            all = describe(&mut run.with(cx)).await?;
             all.parameters.extend(parameters);
         }
         Ok(all)

@@ -8,9 +8,12 @@ use cortado_engine::sql::{
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
-use crate::names::{check_lasting, check_owner, drop_temporary, nothing_to_drop, take_name};
+use crate::names::{
+    check_lasting, drop_temporary, hand_over, note_owner, nothing_to_drop, replaced, take_name,
+};
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
+use crate::rights::Rights;
 use crate::work::{PLAN, all_of, columns_of, work_of};
 use crate::{Answer, Kind, Run, Transaction};
 
@@ -31,8 +34,9 @@ pub(super) async fn create_plain_view(
         }
         prepared => prepared,
     };
-    let (prepared, sources) = run.plan(prepare).await?;
+    let (prepared, mut sources) = run.plan(prepare).await?;
     check_lasting(&sources)?;
+    sources.full_names.retain(|key, _| !sources.delegated.contains_key(key));
     run.cx.warn_all(prepared.plan.warnings());
     let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
     let columns =
@@ -48,25 +52,41 @@ pub(super) async fn create_plain_view(
         let message = format!("two columns are named '{}'; rename one with AS", columns[twice].1);
         return Err(Error::coded(SqlState::DUPLICATE_COLUMN, message));
     }
-    let pins = pins_of(&sources);
+    let (pins, old) = (pins_of(&sources), replaced(run.txn, name).await?);
+    let (access, owner) = (
+        run.txn.access().await?,
+        old.as_ref().map_or_else(|| run.txn.me(), |old| old.owner.clone()),
+    );
+    let of_tables = sources.tables.values().map(|table| &table.owner);
+    let reads_others = !sources.catalog.queries.is_empty()
+        || of_tables
+            .chain(sources.all_streams().values().map(|stream| &stream.listed.owner))
+            .any(|other| *other != owner);
     let query = NamedQuery {
         text: query.text.clone(),
         columns,
         sources: sources.full_names,
         settings: sources.catalog.settings,
+        is_barrier: false,
     };
     let view = PlainView { query, pins };
     let content = Some(view.content());
-    let (id, owner, kind) = (run.txn.new_id().await?.job(), run.txn.me(), ObjectKind::View);
+    let (id, kind) = (run.txn.new_id().await?.job(), ObjectKind::View);
     let object =
         Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
     if view.query.sources.values().any(|source| *source == object.full_name()) {
         let message = format!("the view '{name}' would read itself");
         return Err(Error::coded(SqlState::INVALID_DEFINITION, message));
     }
+    // Another admin may grant the view, and it then needs the rights of this one.
+    let is_admins = access.is_admin()
+        && object.owner == access.name()
+        && reads_others
+        && *access.rights != Rights::default();
+    hand_over(run.txn, old.as_ref(), &object, is_admins).await?;
     let replaced = take_name(run.txn, name).await?;
-    run.txn.catalog().await?.put(object);
-    run.aside().plan_query(&all_of(name)).await?;
+    run.txn.catalog().await?.put(object.clone());
+    inspect_view(run, &object.full_name()).await?;
     check_views(run, replaced, false).await?;
     Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() })
 }
@@ -94,7 +114,8 @@ pub(super) async fn drop_objects(
             _ => drop(nothing_to_drop(run, kind.into(), name, if_exists).await?),
         }
         let Some(object) = found else { continue };
-        check_owner(run, name, &object)?;
+        run.txn.check_definer((&object).into(), true).await?;
+        note_owner(run, name, &object);
         run.txn.catalog().await?.remove(object.id);
         gone.push(object.full_name());
     }
@@ -112,7 +133,7 @@ pub(super) async fn check_meanings(
     table: &str,
     column: &str,
 ) -> Result<(), Error> {
-    for (name, id) in txn.all(ObjectKind::View).await? {
+    for (name, id) in txn.dependents().await? {
         let view = txn.query(id).await?;
         if view.sources.values().any(|source| source == table) && may_see(&view.text, column) {
             return Err(has_dependents(format!(
@@ -135,7 +156,7 @@ pub(super) async fn check_views(
     }
     run.txn.catalog().await?.read_names();
     let mut views = BTreeMap::new();
-    for (name, id) in run.txn.all(ObjectKind::View).await? {
+    for (name, id) in run.txn.dependents().await? {
         views.insert(id, (name, run.txn.query(id).await?.sources));
     }
     while let Some(source) = changed.pop() {
@@ -144,7 +165,7 @@ pub(super) async fn check_views(
         );
         for (id, (name, _)) in readers {
             let full_name = run.txn.object(id, &Keys::NONE).await?.full_name();
-            match run.aside().plan_query(&all_of(&full_name)).await.map(drop) {
+            match inspect_view(run, &full_name).await {
                 Err(Error::Mistake { .. }) if cascade => {
                     run.cx.note(&format!("the view '{name}' is dropped, too"));
                     run.txn.catalog().await?.remove(id);
@@ -162,6 +183,14 @@ pub(super) async fn check_views(
         }
     }
     Ok(())
+}
+
+/// Checks that a view can be read, whatever the caller's rights to it and to its sources.
+async fn inspect_view(run: &mut Run<'_>, full_name: &str) -> Result<(), Error> {
+    let outer = run.txn.inspect().await?;
+    let planned = run.aside().plan_query(&all_of(full_name)).await;
+    run.txn.act_as_before(outer);
+    planned.map(drop)
 }
 
 /// Whether a query may name a column, or may depend on all columns of a table. It errs toward yes.

@@ -97,9 +97,11 @@ pub(super) async fn explain(
     analyze: bool,
 ) -> Result<Answer, Error> {
     if !analyze {
-        return Ok(Answer::Plan(stages_of(&run.plan_query(query).await?)));
+        let prepared = run.plan_query(query).await?;
+        return check_explained(run).map(|()| Answer::Plan(stages_of(&prepared)));
     }
     let (prepared, mut done) = run.plan_and_compute(work_of(query)).await?;
+    check_explained(run)?;
     if let (Some(remote), Some(job)) = (run.txn.cluster(), done.job.filter(|job| !job.is_query())) {
         done.stages = remote.profile(job).await?;
     }
@@ -112,6 +114,11 @@ pub(super) async fn explain(
         (stage.rows, stage.millis) = (Some(rows), millis);
     }
     Ok(Answer::Plan(stages))
+}
+
+fn check_explained(run: &Run<'_>) -> Result<(), Error> {
+    let message = "permission denied: the plan would tell of rows that a view hides, so only the view's owner gets it";
+    if run.txn.is_veiled() { Err(Error::forbidden(message)) } else { Ok(()) }
 }
 
 fn stages_of(prepared: &Prepared) -> Vec<Stage> {

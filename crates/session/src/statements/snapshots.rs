@@ -19,8 +19,9 @@ use cortado_sdk::terms;
 use self::streams::copy_stream;
 use self::streams::removals_of;
 use super::plain_views::has_dependents;
-use crate::planner::lookup::no_such_snapshot;
 use crate::planner::pins::resolve_plain_view;
+use crate::planner::snapshots::no_such_snapshot;
+use crate::rights::Access;
 use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
 use crate::tables::definition_of;
 use crate::views::directory::Directory;
@@ -135,12 +136,14 @@ async fn take_moment(run: &mut Run<'_>, streams: &[NamedStream]) -> Result<(), E
             break;
         }
         run.txn.pin_cuts(streams.to_vec(), terms::random()).await?;
+        let access = run.txn.access().await?;
         let objects = Vec::from_iter(
             run.txn
                 .catalog()
                 .await?
                 .objects()
                 .filter(|object| object.exists && object.kind == ObjectKind::Table)
+                .filter(|object| access.keeps((*object).into()))
                 .map(|object| object.id),
         );
         let mut has_contents = true;
@@ -160,7 +163,8 @@ async fn commit_snapshot(
     name: &str,
     mut snapshot: Snapshot,
 ) -> Result<(), Error> {
-    for (_, id) in [txn.all(ObjectKind::Table).await?, txn.all(ObjectKind::View).await?].concat() {
+    let tables = txn.all_that(ObjectKind::Table, Access::keeps).await?;
+    for (_, id) in [tables, txn.all_that(ObjectKind::View, Access::keeps).await?].concat() {
         let object = txn.object(id, &Keys::NONE).await?;
         let full_names = vec![object.full_name()];
         let member = Member::new(object.kind.into(), id, &object.owner, &object.name, full_names);
@@ -190,6 +194,7 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
         source.clone_from(&alias);
         if snapshot.members.iter().all(|member| member.name != alias)
             && let Some(listed) = txn.snapshot_named(&earlier).await?
+            && txn.access().await?.keeps(listed.target())
         {
             let other = txn.open_snapshot(&listed).await?;
             if let Ok(member) =
@@ -209,13 +214,14 @@ pub(super) async fn drop_snapshot(
     if_exists: bool,
 ) -> Result<Answer, Error> {
     let Some(listed) = run.txn.snapshot_named(name).await? else {
+        run.txn.check_complete().await?;
         if_exists.then_some(()).ok_or_else(|| no_such_snapshot(name))?;
         run.txn.catalog().await?.read_names();
         run.cx.note(&format!("there is no snapshot '{name}'"));
         return Ok(Answer::Unchanged);
     };
-    run.txn.remote()?.port.caller().may_with(Right::Change, &listed.owner)?;
-    for (view, id) in run.txn.all(ObjectKind::View).await? {
+    run.txn.check_definer(listed.target(), true).await?;
+    for (view, id) in run.txn.dependents().await? {
         let sources = run.txn.query(id).await?.sources;
         let mut members = sources.values().filter_map(|key| AtSnapshot::of(key));
         if members.any(|at| at.snapshot == listed.full_name()) {
@@ -232,10 +238,10 @@ pub(super) async fn drop_snapshot(
 }
 
 pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
-    let transaction = run.txn.catalog().await?;
+    let (access, transaction) = (run.txn.access().await?, run.txn.catalog().await?);
     transaction.read_names();
-    let (ids, mut objects) =
-        (Vec::from_iter(transaction.objects().map(|object| object.id)), Vec::new());
+    let listed = transaction.objects().filter(|object| access.lists((*object).into()));
+    let (ids, mut objects) = (Vec::from_iter(listed.map(|object| object.id)), Vec::new());
     for id in ids {
         objects.push(run.txn.object(id, &Keys::NONE).await?);
     }

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{self, SqlState, StreamChange};
-use cortado_protocol::catalog::NameState;
+use cortado_protocol::catalog::{NameState, schema_of};
 use cortado_protocol::client::ClientRequest;
-use cortado_protocol::rights::Right;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::StreamRequest;
 use cortado_sdk::{Error, requests};
 
@@ -23,7 +23,8 @@ use super::dependents::{NewColumns, check_readers, drop_readers};
 use super::views::retype::widen_views;
 use super::views::successors::ChangedView;
 use crate::names::{
-    claim_name, free_name, may_create, not_created, nothing_to_drop, warn_if_hidden,
+    check_new_name, claim_name, free_name, has_twin, may_create, not_created, nothing_to_drop,
+    warn_if_hidden,
 };
 use crate::planner::pins::pin_views;
 use crate::sources::EVENTS_OF;
@@ -46,7 +47,9 @@ pub(super) async fn create_stream(
     let checks = new_checks(run, &statement.checks).await?;
     let text = cortado_stream::plan_of(&sql::NewStream { checks, ..statement.clone() })?;
     let (port, directory) = run.txn.streams().await?;
-    let is_interrupted = match directory.stream(name) {
+    let access = run.txn.access().await?;
+    let is_interrupted = match directory.stream(name).filter(|stream| access.keeps(stream.target()))
+    {
         Some(stream) => !streams::confirm_first_set(&*port, stream.job()).await?,
         None => false,
     };
@@ -66,15 +69,23 @@ pub(super) async fn create_stream(
         let message = format!("another statement has begun to create the stream '{name}'");
         Error::Conflict(SqlState::DUPLICATE_TABLE.with(format!("{message}; {advice}")))
     };
-    let error = match streams::start(&*port, NewStream { name, text: &text, schemas: &[] }).await {
-        Ok(Started::Running(_)) if !is_interrupted => taken(),
-        Ok(Started::New(_) | Started::Running(_)) => {
-            return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
-        }
-        Ok(Started::OtherPlan) if is_interrupted => return Err(taken()),
-        Ok(Started::OtherPlan) => taken(),
-        Err(error) => error,
-    };
+    // The nodes take a session of theirs for an admin, whose streams have no prefix.
+    let role = if access.is_admin() { Role::Admin } else { Role::Client };
+    let full = Caller::new(access.name(), role).stream_name(name);
+    let error =
+        match streams::start(&*port, NewStream { name: &full, text: &text, schemas: &[] }).await {
+            Ok(Started::Running(_)) if !is_interrupted => taken(),
+            Ok(Started::New(job)) if has_twin(run.txn, name).await? => {
+                requests::delete(&*port, job, false).await?;
+                return Err(taken());
+            }
+            Ok(Started::New(_) | Started::Running(_)) => {
+                return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
+            }
+            Ok(Started::OtherPlan) if is_interrupted => return Err(taken()),
+            Ok(Started::OtherPlan) => taken(),
+            Err(error) => error,
+        };
     not_created(run, Kind::Stream, name, statement.if_not_exists, error).await
 }
 
@@ -87,16 +98,12 @@ pub(super) async fn alter_stream(
     let Some(stream) = directory.stream(name) else {
         return Err(Error::bad_input(run.txn.missing_message(Kind::Stream, name).await?));
     };
+    run.txn.check_definer(stream.target(), false).await?;
     stream.check_running()?;
     if let StreamChange::Rename(new) = change {
-        port.caller().may_with(Right::Change, &stream.listed.owner)?;
-        claim_name(run, Kind::Stream, &stream.name_of(new)).await?;
-        pin_views(run.txn, &mut BTreeMap::new()).await?;
-        let rename = ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.clone()));
-        requests::status_after(&*port, rename).await?;
-        run.cx.note("publishers, and tokens that name the stream, have to use the new name");
-        tokio::time::sleep(NAMES_KEPT).await;
-        return Ok(Answer::Altered(stream.name_of(new)));
+        let schema = schema_of(stream.listed.bare()).filter(|_| stream.is_in_schema);
+        let new = schema.map_or_else(|| new.clone(), |schema| format!("{schema}.{new}"));
+        return rename_stream(run, &stream, &new).await.map(Answer::Altered);
     }
     let (schema, set) = stream.typed_schema(&*port).await?;
     let mut views = Vec::new();
@@ -142,6 +149,22 @@ pub(super) async fn alter_stream(
     Ok(Answer::Altered(name.to_owned()))
 }
 
+/// Returns the name by which the caller finds the stream now.
+pub(super) async fn rename_stream(
+    run: &mut Run<'_>,
+    stream: &NamedStream,
+    new: &str,
+) -> Result<String, Error> {
+    check_new_name(run.txn, stream, new).await?;
+    claim_name(run, Kind::Stream, &stream.name_of(new)).await?;
+    pin_views(run.txn, &mut BTreeMap::new()).await?;
+    let rename = ClientRequest::Stream(stream.job(), StreamRequest::Rename(new.to_owned()));
+    requests::status_after(&*run.txn.remote()?.port, rename).await?;
+    run.cx.note("publishers, and tokens that name the stream, have to use the new name");
+    tokio::time::sleep(NAMES_KEPT).await;
+    Ok(stream.name_of(new))
+}
+
 /// A time after that of every event that a stream has, or that its live publishers send before they learn of a change.
 async fn time_after_all(run: &mut Run<'_>, name: &str) -> Result<i64, Error> {
     let [_, time, ..] = cortado_stream::hidden_columns();
@@ -165,14 +188,16 @@ pub(super) async fn drop_stream(
     cascade: bool,
 ) -> Result<Answer, Error> {
     let (port, directory) = run.txn.streams().await?;
-    let views = directory.views_under(name);
+    let (views, jobs) = (directory.views_under(name), directory.history(name));
+    for listed in &jobs {
+        run.txn.check_definer((*listed).into(), true).await?;
+    }
     if !cascade && !views.is_empty() {
         return Err(Error::conflict(format!(
             "the stream '{name}' has views: {}; drop them first, or add CASCADE to delete their rows, too",
             views.join(", ")
         )));
     }
-    let jobs = directory.history(name);
     if jobs.is_empty() {
         return nothing_to_drop(run, Kind::Stream, name, if_exists).await;
     }
@@ -180,7 +205,6 @@ pub(super) async fn drop_stream(
     drop_readers(run, &ids, None, cascade).await?;
     if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
         if !cascade {
-            port.caller().may_with(Right::Change, &stream.listed.owner)?;
             run.txn.fence_views(stream.job()).await?;
         }
         // With views, the stream would first publish all their rows as final.
@@ -199,7 +223,7 @@ pub(super) async fn drop_stream(
 
 pub(super) async fn show_streams(run: &mut Run<'_>) -> Result<Answer, Error> {
     let (port, directory) = run.txn.streams().await?;
-    let mut rows = Vec::new();
+    let (access, mut rows) = (run.txn.access().await?, Vec::new());
     for stream in directory.streams() {
         let columns = match stream.schema(&*port).await {
             Err(Error::NotFound(_) | Error::Ended(_)) => continue,
@@ -209,9 +233,8 @@ pub(super) async fn show_streams(run: &mut Run<'_>) -> Result<Answer, Error> {
         let views = directory.views_of(stream.job()).len().to_string();
         let state = if stream.is_running() { "running" } else { "ended" }.to_owned();
         let job = stream.job().to_string();
-        rows.push(
-            [stream.name, stream.listed.owner, state, columns, views, job].map(Some).to_vec(),
-        );
+        let owner = access.rights.owner_of(stream.target()).to_owned();
+        rows.push([stream.name, owner, state, columns, views, job].map(Some).to_vec());
     }
     rows.sort();
     let texts = ["name", "owner", "state"].map(|name| (name, Type::Text));

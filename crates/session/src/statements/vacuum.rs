@@ -14,6 +14,11 @@ use crate::{Answer, Kind, Run, streams};
 
 pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answer, Error> {
     run.txn.begin_statement();
+    let name = match name {
+        Some(name) => Some(run.txn.in_path(run.cx.search_path().as_deref(), name).await?),
+        None => None,
+    };
+    let name = name.as_deref();
     Box::pin(warn_of_snapshots(run, name)).await?;
     if vacuum_streams(run, name).await? && name.is_some() {
         run.txn.end();
@@ -21,7 +26,13 @@ pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answ
     }
     let tables = match name {
         Some(name) => vec![target_table(run, name, &Keys::NONE).await?.id],
-        None => run.txn.all(ObjectKind::Table).await?.into_iter().map(|(_, id)| id).collect(),
+        None => run
+            .txn
+            .all_that(ObjectKind::Table, |access, table| access.keeps(table) || access.owns(table))
+            .await?
+            .into_iter()
+            .map(|(_, id)| id)
+            .collect(),
     };
     for table in tables {
         purge(run, table).await?;
@@ -50,11 +61,14 @@ async fn vacuum_streams(run: &mut Run<'_>, name: Option<&str>) -> Result<bool, E
         },
         None => {
             all = directory.streams();
-            all.retain(|stream| stream.is_running() && stream.listed.owner == port.caller().name);
+            let access = run.txn.access().await?;
+            all.retain(|stream| {
+                stream.is_running() && access.rights.owner_of(stream.target()) == access.name()
+            });
         }
     }
     for stream in &all {
-        port.caller().may_with(Right::Change, &stream.listed.owner)?;
+        run.txn.access().await?.check_owner(stream.target())?;
         stream.check_running()?;
         let has_columns = stream.complete_schema(&*port).await?.0.plan.has_columns();
         // The coordinator has read all acknowledged corrections before it answers.
@@ -78,6 +92,7 @@ async fn vacuum_streams(run: &mut Run<'_>, name: Option<&str>) -> Result<bool, E
         let jobs = requests::jobs::<ListedJob>(&*port).await?.jobs;
         let kept = jobs
             .iter()
+            .filter(|listed| port.caller().sees(&listed.owner))
             .filter(|listed| !listed.is_stream && listed.plan == PLAN && !listed.job.writes_table())
             .count();
         let results = match kept {

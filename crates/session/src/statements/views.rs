@@ -7,19 +7,20 @@ pub(super) mod retype;
 pub(super) mod successors;
 
 use cortado_engine::Type;
-use cortado_engine::sql::NewView;
+use cortado_engine::sql::{NewView, SqlState};
 use cortado_engine::view::View;
 use cortado_protocol::catalog::ObjectKind;
-use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ViewRequest, ViewSpec, ViewStatus};
 use cortado_sdk::Error;
 use cortado_stream::time_text;
 
 use self::alter::replace_view;
 use self::definition::{define_view, draft_view};
-use self::successors::changed_view;
+use self::successors::{changed_view, check_webhook};
 use super::dependents::drop_readers;
-use crate::names::{free_name, may_create, not_created, nothing_to_drop, warn_if_hidden};
+use crate::names::{
+    check_new_name, free_name, has_twin, may_create, not_created, nothing_to_drop, warn_if_hidden,
+};
 use crate::planner::pins::resolve_plain_view;
 use crate::runner::staleness::outdated;
 use crate::sources::StreamSource;
@@ -52,7 +53,9 @@ pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answ
     let spec = options::spec_of(new).map_err(|error| run.cx.script.mistake(&error))?;
     let (port, _) = run.txn.streams().await?;
     let (draft, StreamSource { stream, retention_ms, .. }) = draft_view(run, &new.query).await?;
-    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    run.txn.access().await?.check_owner(stream.target())?;
+    check_new_name(run.txn, &stream, &new.name).await?;
+    check_webhook(run, &stream, spec.webhook.as_ref())?;
     let name = stream.name_of(&new.name);
     if !may_create(run, Kind::View, &name, new.if_not_exists).await? {
         return Ok(Answer::Unchanged);
@@ -69,8 +72,27 @@ pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answ
     let joined = View::open(&definition)?.joined_tables();
     let spec = ViewSpec { definition, ..spec };
     free_name(run.txn, &name).await?;
+    let target = stream.target_of(&new.name);
+    if run.txn.access().await?.rights.acl(target).is_some() {
+        // An earlier view has left its grants.
+        run.txn.commit_rights(|rights| rights.forget_move(target)).await?;
+    }
     if let Err(error) = requests::record(&*port, stream.job(), ViewRequest::Create(spec)).await {
         return not_created(run, Kind::View, &name, new.if_not_exists, error).await;
+    }
+    if has_twin(run.txn, &name).await? {
+        let own = run
+            .txn
+            .streams()
+            .await?
+            .1
+            .views_of(stream.job())
+            .into_iter()
+            .find(|view| view.bare == name);
+        own.ok_or_else(Error::stale)?.delete(&*port).await?;
+        let message =
+            format!("another statement has created '{name}' at the same time; choose another name");
+        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
     }
     for table in joined {
         let note = format!(
@@ -91,6 +113,7 @@ pub(super) async fn drop_view(
     let Some(view) = directory.view(name) else {
         return nothing_to_drop(run, Kind::View, name, if_exists).await;
     };
+    run.txn.check_definer(view.target(), true).await?;
     view.stream.check_running()?;
     drop_readers(run, &[view.stream.job()], Some(view.name_id()), cascade).await?;
     view.delete(&*port).await?;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use cortado_engine::sql::StoredColumn;
 use cortado_protocol::catalog::NameId;
 
-use super::inventory::{Entry, Inventory, Shape};
+use super::inventory::{Entry, Inventory, Shape, Viewer};
 use super::layout::Layout;
 use super::sheet::Packed;
 use crate::lock::lock;
@@ -22,9 +22,9 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    pub(crate) fn new(me: String, is_admin: bool, entries: BTreeMap<NameId, Entry>) -> Self {
+    pub(crate) fn new(viewer: Viewer, entries: BTreeMap<NameId, Entry>) -> Self {
         Self {
-            inventory: Arc::new(Inventory::new(me, is_admin, &entries)),
+            inventory: Arc::new(Inventory::new(viewer, &entries)),
             entries,
             packed: Mutex::default(),
         }

@@ -30,6 +30,7 @@ pub(crate) fn contents_of(layout: &Layout) -> Contents {
         "pg_namespace" => OfInventory(owners::pg_namespace),
         "schemata" => OfInventory(owners::schemata),
         "pg_roles" => OfInventory(owners::pg_roles),
+        "pg_auth_members" => OfInventory(owners::pg_auth_members),
         "pg_user" => OfInventory(owners::pg_user),
         "pg_class" => OfInventory(classes::pg_class),
         "pg_matviews" => OfInventory(classes::pg_matviews),

@@ -10,6 +10,7 @@ use cortado_protocol::catalog::NameId;
 use super::layout::{LAYOUTS, Layout};
 use super::oids::{FIRST_VIEW, Oids, SYSTEM, Schema};
 use crate::kind::Kind;
+use crate::rights::Access;
 
 /// The definition of a table, a stream or a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,7 +29,7 @@ pub(crate) struct Shape {
 pub(crate) struct Entry {
     pub(crate) kind: Kind,
     pub(crate) schema: Schema,
-    /// The shortest name by which the session reaches it.
+    /// The shortest name by which the session reaches it, behind its schema.
     pub(crate) name: String,
     pub(crate) owner: String,
     pub(crate) shape: Arc<Shape>,
@@ -56,26 +57,58 @@ pub(super) struct Key {
 /// The relations and the owners that one caller sees, each with its oid.
 #[derive(Clone)]
 pub(crate) struct Inventory {
-    pub(super) me: String,
-    pub(super) is_admin: bool,
-    /// The caller and the owners.
+    pub(crate) viewer: Viewer,
+    /// The caller, the owners and the roles.
     pub(super) roles: BTreeMap<String, i64>,
     /// With those of the system.
     pub(crate) relations: Vec<Relation>,
 }
 
+/// A caller, and the schemas and roles that it sees.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Viewer {
+    pub(super) me: String,
+    pub(super) is_admin: bool,
+    /// With their owners.
+    pub(super) schemas: BTreeMap<String, String>,
+    /// With their members.
+    pub(super) roles: BTreeMap<String, BTreeSet<String>>,
+    /// The schemas in which it finds names, unless that is `public` alone.
+    path: Option<Vec<String>>,
+}
+
+impl Viewer {
+    pub(crate) fn new(access: &Access, path: Option<Vec<String>>) -> Self {
+        let schemas =
+            access.rights.schemas.iter().filter(|(_, acl)| !access.privileges_in(acl).is_empty());
+        let schemas = schemas
+            .map(|(name, acl)| (name.clone(), acl.owner.clone().unwrap_or_default()))
+            .collect();
+        let is_known = |name: &&String| access.reads_all() || access.is_grantee(name);
+        let roles = access.rights.roles.iter().filter(|(role, _)| is_known(role));
+        let roles = roles
+            .map(|(role, members)| {
+                (role.clone(), members.iter().filter(is_known).cloned().collect())
+            })
+            .collect();
+        Self { me: access.name().to_owned(), is_admin: access.is_admin(), schemas, roles, path }
+    }
+}
+
 impl Inventory {
-    pub(crate) fn new(me: String, is_admin: bool, entries: &BTreeMap<NameId, Entry>) -> Self {
+    pub(crate) fn new(viewer: Viewer, entries: &BTreeMap<NameId, Entry>) -> Self {
         let (mut oids, mut relations) =
             (Oids::default(), Vec::from_iter(LAYOUTS.iter().map(Relation::of_system)));
-        let mut names =
-            BTreeSet::from_iter(entries.values().map(|entry| (entry.schema, entry.name.clone())));
+        viewer.schemas.keys().for_each(|schema| _ = oids.of_schema(schema));
+        let mut names = BTreeSet::from_iter(
+            entries.values().map(|entry| (entry.schema.clone(), entry.name.clone())),
+        );
         for (NameId { stream, view }, entry) in entries {
             let oid = oids.of(&format!("{stream} {}", serde_json::json!(view)));
             let places = key_of(&entry.shape.columns);
             let key = (!places.is_empty()).then(|| {
                 let (mut name, mut number) = (format!("{}_pkey", entry.name), 0);
-                while !names.insert((entry.schema, name.clone())) {
+                while !names.insert((entry.schema.clone(), name.clone())) {
                     number += 1;
                     name = format!("{}_pkey{number}", entry.name);
                 }
@@ -88,16 +121,45 @@ impl Inventory {
                 checks.map(|check| oids.of(&format!("check {oid} {}", check.name))).collect();
             relations.push(Relation { oid, entry: entry.clone(), key, checks });
         }
-        let owners = BTreeSet::from_iter(entries.values().map(|entry| &entry.owner).chain([&me]));
+        let owners = BTreeSet::from_iter(
+            entries
+                .values()
+                .map(|entry| &entry.owner)
+                .chain([&viewer.me])
+                .chain(viewer.schemas.values())
+                .chain(viewer.roles.keys())
+                .chain(viewer.roles.values().flatten()),
+        );
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
         let roles = roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect();
-        Self { me, is_admin, roles, relations }
+        Self { viewer, roles, relations }
     }
 
     /// That of temporary tables exists only with them.
     pub(super) fn schemas(&self) -> BTreeSet<Schema> {
-        let used = self.relations.iter().map(|relation| relation.entry.schema);
-        used.chain([Schema::Public]).collect()
+        let used = self.relations.iter().map(|relation| relation.entry.schema.clone());
+        let created = self.viewer.schemas.keys().map(|name| Schema::Created(name.as_str().into()));
+        used.chain(created).chain([Schema::Public]).collect()
+    }
+
+    /// The owner of a schema.
+    pub(super) fn owner_of(&self, schema: &Schema) -> &str {
+        self.viewer.schemas.get(schema.name()).map_or(SYSTEM.1, String::as_str)
+    }
+
+    /// The oids of the relations that a name without a schema does not reach.
+    fn beyond_path(&self) -> BTreeSet<i64> {
+        let public = ["public".to_owned()];
+        let path = self.viewer.path.as_deref().unwrap_or(&public);
+        let place = |entry: &Entry| path.iter().position(|schema| schema == entry.schema.name());
+        let stored = self.relations.iter().filter(|relation| {
+            matches!(relation.entry.schema, Schema::Public | Schema::Created(_))
+        });
+        let (mut stored, mut found) = (Vec::from_iter(stored), BTreeSet::new());
+        stored.sort_by_key(|relation| place(&relation.entry));
+        stored
+            .retain(|Relation { entry, .. }| place(entry).is_none() || !found.insert(&entry.name));
+        stored.into_iter().map(|relation| relation.oid).collect()
     }
 
     pub(super) fn of_kinds(&self, kinds: &[Kind]) -> impl Iterator<Item = &Relation> {
@@ -119,13 +181,14 @@ impl Inventory {
 
     /// What functions know about each oid.
     pub(crate) fn objects(&self) -> BTreeMap<i64, CatalogObject> {
-        let mut all = BTreeMap::new();
+        let (mut all, beyond) = (BTreeMap::new(), self.beyond_path());
         let object = |kind, schema: &str, name: &str, definition| CatalogObject {
             kind,
             name: name.to_owned(),
             schema: schema.to_owned(),
             definition,
             bytes: None,
+            needs_schema: false,
         };
         for schema in self.schemas() {
             all.insert(schema.oid(), object(ObjectKind::Schema, "", schema.name(), String::new()));
@@ -140,10 +203,17 @@ impl Inventory {
         for Relation { oid, entry, key, .. } in &self.relations {
             let (schema, query) = (entry.schema.name(), entry.shape.query.clone());
             let own = object(ObjectKind::Relation, schema, &entry.name, query.unwrap_or_default());
-            all.insert(*oid, CatalogObject { bytes: entry.shape.bytes, ..own });
+            let needs_schema = beyond.contains(oid);
+            all.insert(*oid, CatalogObject { bytes: entry.shape.bytes, needs_schema, ..own });
             let Some(key) = key else { continue };
             let index = key.index_definition(entry);
-            all.insert(key.index, object(ObjectKind::Relation, schema, &key.name, index));
+            all.insert(
+                key.index,
+                CatalogObject {
+                    needs_schema,
+                    ..object(ObjectKind::Relation, schema, &key.name, index)
+                },
+            );
             let primary = format!("PRIMARY KEY ({})", key.list(entry));
             all.insert(key.constraint, object(ObjectKind::Constraint, schema, &key.name, primary));
         }
@@ -155,7 +225,7 @@ impl Relation {
     fn of_system(layout: &Layout) -> Self {
         let entry = Entry {
             kind: if layout.oid < FIRST_VIEW { Kind::Table } else { Kind::PlainView },
-            schema: layout.schema,
+            schema: layout.schema.clone(),
             name: layout.name.to_owned(),
             owner: SYSTEM.1.to_owned(),
             shape: Arc::new(Shape { columns: layout.columns.clone(), ..Shape::default() }),

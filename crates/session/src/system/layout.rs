@@ -15,9 +15,9 @@ pub(super) static LAYOUTS: LazyLock<Vec<Layout>> = LazyLock::new(|| {
         (Schema::Catalog, include_str!("pg_catalog.txt")),
         (Schema::Information, include_str!("information_schema.txt")),
     ];
-    let all = files
-        .into_iter()
-        .flat_map(|(schema, text)| text.split("\n\n").map(move |text| Layout::parse(schema, text)));
+    let all = files.into_iter().flat_map(|(schema, text)| {
+        text.split("\n\n").map(move |text| Layout::parse(schema.clone(), text))
+    });
     all.collect::<Option<_>>().expect("the files are part of the program, and tests read them")
 });
 
@@ -34,6 +34,15 @@ impl Layout {
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         let (schema, name) = name.split_once('.').unwrap_or((Schema::Catalog.name(), name));
         LAYOUTS.iter().find(|layout| layout.name == name && layout.schema.name() == schema)
+    }
+
+    pub(super) fn of_changes() -> &'static Self {
+        &LAYOUTS[0]
+    }
+
+    /// Whether it is `cortado_changes`, whose rows are stored.
+    pub(crate) fn is_of_changes(&self) -> bool {
+        self.oid == Self::of_changes().oid
     }
 
     /// Its name behind that of its schema.

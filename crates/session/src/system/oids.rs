@@ -1,11 +1,13 @@
 //! The numbers by which system relations name things. Those of built-in things are PostgreSQL's.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use cortado_engine::sql;
 use cortado_protocol::content_hash;
 
 /// The one database.
-pub(super) const DATABASE: (i64, &str) = (16_001, "cortado");
+pub(super) const DATABASE: (i64, &str) = (16_001, sql::DATABASE);
 /// The role that owns what is built in.
 pub(super) const SYSTEM: (i64, &str) = (6_171, "pg_database_owner");
 pub(super) const DEFAULT_COLLATION: i64 = 100;
@@ -20,30 +22,44 @@ pub(super) const FIRST_VIEW: i64 = 10_000;
 const FIRST: i64 = 16_384;
 const COUNT: u64 = (1 << 31) - FIRST as u64;
 
-/// A schema. Its number is its oid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A schema.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Schema {
-    Catalog = 11,
-    Public = 2_200,
-    Information = 13_000,
-    Temporary = 16_000,
+    Catalog,
+    Public,
+    Information,
+    Temporary,
+    /// One that `CREATE SCHEMA` has made.
+    Created(Arc<str>),
 }
 
 impl Schema {
-    pub(crate) const fn name(self) -> &'static str {
+    pub(crate) fn name(&self) -> &str {
         match self {
             Self::Catalog => "pg_catalog",
             Self::Public => "public",
             Self::Information => "information_schema",
             Self::Temporary => "pg_temp_1",
+            Self::Created(name) => name,
         }
     }
 
-    pub(super) const fn oid(self) -> i64 {
-        self as i64
+    /// The name by which statements reach one of its stored relations.
+    pub(crate) fn qualify(&self, name: &str) -> String {
+        if let Self::Created(schema) = self { format!("{schema}.{name}") } else { name.to_owned() }
     }
 
-    pub(super) const fn is_system(self) -> bool {
+    pub(super) fn oid(&self) -> i64 {
+        match self {
+            Self::Catalog => 11,
+            Self::Public => 2_200,
+            Self::Information => 13_000,
+            Self::Temporary => 16_000,
+            Self::Created(name) => Oids::default().of_schema(name),
+        }
+    }
+
+    pub(crate) const fn is_system(&self) -> bool {
         matches!(self, Self::Catalog | Self::Information)
     }
 }
@@ -53,6 +69,10 @@ impl Schema {
 pub(super) struct Oids(BTreeSet<i64>);
 
 impl Oids {
+    pub(super) fn of_schema(&mut self, name: &str) -> i64 {
+        self.of(&format!("schema {name}"))
+    }
+
     /// The oid of what a text identifies. Of two with one hash, the later one gets the next free number.
     pub(super) fn of(&mut self, identity: &str) -> i64 {
         let mut number = content_hash(identity.as_bytes()) % COUNT;

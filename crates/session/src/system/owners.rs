@@ -13,7 +13,7 @@ pub(super) fn pg_namespace(all: &Inventory, sheet: &mut Sheet) {
             .row()
             .set("oid", schema.oid())
             .set("nspname", schema.name())
-            .set("nspowner", SYSTEM.0);
+            .set_some("nspowner", all.roles.get(all.owner_of(&schema)));
     }
 }
 
@@ -23,7 +23,7 @@ pub(super) fn schemata(all: &Inventory, sheet: &mut Sheet) {
             .row()
             .set("catalog_name", DATABASE.1)
             .set("schema_name", schema.name())
-            .set("schema_owner", SYSTEM.1);
+            .set("schema_owner", all.owner_of(&schema));
     }
 }
 
@@ -36,14 +36,14 @@ pub(super) fn pg_roles(all: &Inventory, sheet: &mut Sheet) {
             .set_some("rolsuper", is_admin(all, name))
             .set("rolinherit", true)
             .set_all(&["rolcreaterole", "rolcreatedb", "rolreplication", "rolbypassrls"], false)
-            .set("rolcanlogin", *oid != SYSTEM.0)
+            .set("rolcanlogin", can_log_in(all, name))
             .set("rolconnlimit", -1)
             .set("rolpassword", PASSWORD);
     }
 }
 
 pub(super) fn pg_user(all: &Inventory, sheet: &mut Sheet) {
-    for (name, oid) in all.roles.iter().filter(|(_, oid)| **oid != SYSTEM.0) {
+    for (name, oid) in all.roles.iter().filter(|(name, _)| can_log_in(all, name)) {
         sheet
             .row()
             .set("usename", name)
@@ -54,7 +54,23 @@ pub(super) fn pg_user(all: &Inventory, sheet: &mut Sheet) {
     }
 }
 
+pub(super) fn pg_auth_members(all: &Inventory, sheet: &mut Sheet) {
+    for (role, members) in &all.viewer.roles {
+        for member in members {
+            sheet
+                .row()
+                .set_some("roleid", all.roles.get(role))
+                .set_some("member", all.roles.get(member))
+                .set("grantor", SYSTEM.0);
+        }
+    }
+}
+
+fn can_log_in(all: &Inventory, name: &str) -> bool {
+    name == all.viewer.me || name != SYSTEM.1 && !all.viewer.roles.contains_key(name)
+}
+
 /// A session knows only its own rights.
 fn is_admin(all: &Inventory, name: &str) -> Option<bool> {
-    (name == all.me).then_some(all.is_admin)
+    (name == all.viewer.me).then_some(all.viewer.is_admin)
 }

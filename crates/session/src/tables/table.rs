@@ -9,7 +9,7 @@ use cortado_engine::sql::{
     Target, key_of, nearest,
 };
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Content, Object};
+use cortado_protocol::catalog::{Content, Object, schema_of};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
@@ -141,6 +141,7 @@ impl Table {
     pub(crate) fn full_name(&self) -> String {
         match self.temporary {
             Some(_) => format!("{TEMPORARY}{}", self.name),
+            None if schema_of(&self.name).is_some() => self.name.clone(),
             None => format!("{}:{}", self.owner, self.name),
         }
     }

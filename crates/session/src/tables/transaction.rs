@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Access, Commit, Content, Edit, Footprint, Heading, Keys, Name, Object, Transaction,
+    Access, Commit, Content, Edit, Footprint, Heading, Keys, Name, Note, Object, Transaction,
 };
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
 
 use super::table::Table;
 use super::temporary::TemporaryTables;
+use crate::rights::Target;
 use crate::shared::Listed;
 use crate::shared::ObjectMap;
 use crate::shared::is_running;
@@ -35,6 +36,10 @@ pub struct CatalogTransaction {
     reads_names: bool,
     is_leased: bool,
     closes: Option<JobId>,
+    /// What its commit records of its changes.
+    pub(crate) notes: Vec<Note>,
+    /// See [`Transaction::moves_notes`].
+    pub(crate) moves_notes: Option<u64>,
     /// The catalog learns nothing of these.
     pub(crate) temporary: TemporaryTables,
 }
@@ -170,16 +175,21 @@ impl CatalogTransaction {
         self.is_leased = true;
     }
 
-    /// Whether a later list has the same rows and commits of events; under a lease, also in the same parts.
-    pub(crate) fn is_same(&self, later: &Listed) -> bool {
-        let is_alike = |(own, other): (&Object, &Object)| {
+    /// Whether a later list has the same rows and commits of events, of the relations that count; under a lease, also in the same parts.
+    pub(crate) fn is_same(&self, later: &Listed, counts: impl Fn(Target<'_>) -> bool) -> bool {
+        let is_alike = |(own, other): (&&Object, &&Object)| {
             let mut contents = own.content.iter().zip(&other.content).filter(|_| self.is_leased);
             (own.id, own.changed) == (other.id, other.changed)
                 && contents.all(|(own, other)| own.parts == other.parts)
         };
-        self.objects.values().len() == later.objects.values().len()
-            && self.objects().zip(later.objects.values()).all(is_alike)
-            && later.outboxes.iter().all(|(stream, outbox)| outbox.end == self.outbox(*stream).end)
+        let [own, others] = [&self.objects, &later.objects].map(|objects| {
+            Vec::from_iter(objects.values().filter(|object| counts((*object).into())))
+        });
+        let streams = later.names.iter().filter(|name| counts((*name).into()));
+        let mut outboxes = streams.filter_map(|name| later.outboxes.get_key_value(&name.id.stream));
+        own.len() == others.len()
+            && own.iter().zip(&others).all(is_alike)
+            && outboxes.all(|(stream, outbox)| outbox.end == self.outbox(*stream).end)
     }
 
     /// An earlier state of it. It still depends on all that it has read, because its caller has seen that.
@@ -319,6 +329,8 @@ impl CatalogTransaction {
         Transaction {
             keys: self.keys.stream_reads.iter().map(access).chain(tables).collect(),
             is_leased: self.is_leased,
+            notes: self.notes.clone(),
+            moves_notes: self.moves_notes,
             ..commit.into()
         }
     }

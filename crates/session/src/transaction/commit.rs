@@ -102,7 +102,7 @@ impl Transaction {
         Ok(crowded)
     }
 
-    pub(super) fn has_changes(&self) -> bool {
+    pub(crate) fn has_changes(&self) -> bool {
         self.catalog.as_ref().is_some_and(CatalogTransaction::has_changes)
             || !self.events.is_empty()
     }
@@ -134,12 +134,13 @@ impl Transaction {
 
     /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
     pub(crate) fn renew(&mut self) {
-        self.catalog = None;
+        (self.catalog, self.sight) = Default::default();
     }
 
     /// Forgets the transaction, committed or not. Its reservations stay.
     pub(crate) fn end(&mut self) {
         (self.catalog, self.events, self.visible, self.pins, self.has_stages) = Default::default();
+        self.sight = Default::default();
         if self.member.take().is_some() {
             // They stay in the cache, since the draft of the group still reads most of them.
             self.blocks.clear();

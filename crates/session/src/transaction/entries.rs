@@ -60,7 +60,10 @@ impl Transaction {
     pub(crate) async fn entries(&mut self, known: &Shapes) -> Result<Entries, Error> {
         let (transaction, me, mut all) =
             (self.catalog().await?.clone(), self.me(), Entries::default());
-        let is_shown = |object: &&Object| object.exists && !object.name.starts_with(HIDDEN);
+        let access = self.access().await?;
+        let is_shown = |object: &&Object| {
+            object.exists && !object.name.starts_with(HIDDEN) && access.lists((*object).into())
+        };
         let mut objects = Vec::from_iter(transaction.objects().filter(is_shown));
         // A list has the contents of objects that follow each other by name.
         objects.sort_by_key(|object| &object.name);
@@ -93,11 +96,18 @@ impl Transaction {
                 };
                 let Some(shape) = all.checked(key, shape)? else { continue };
                 let is_short = object.owner == me
+                    || access.rights.schema_of(&object.name).is_some()
                     || namesakes.get(&object.name) == Some(&1)
                         && Layout::named(&object.name).is_none();
                 let name = if is_short { object.name.clone() } else { object.full_name() };
                 let (kind, owner) = (object.kind.into(), object.owner.clone());
-                all.by_id.insert(id, Entry { kind, schema, name, owner, shape });
+                all.by_id.insert(id, Entry { kind, schema: schema.clone(), name, owner, shape });
+            }
+        }
+        for entry in all.by_id.values_mut() {
+            if let Some((schema, _)) = access.rights.schema_of(&entry.name) {
+                (entry.schema, entry.name) =
+                    (Schema::Created(schema.into()), entry.name[schema.len() + 1..].to_owned());
             }
         }
         Ok(all)
@@ -146,18 +156,21 @@ impl Transaction {
         all: &mut Entries,
     ) -> Result<(), Error> {
         let (port, directory) = self.streams().await?;
-        let (port, schema) = (&*port, Schema::Public);
+        let (port, access) = (&*port, self.access().await?);
         let mut streams = stream::iter(directory.streams())
             .map(|stream| async move { (of_stream(port, &stream).await, stream) })
             .buffered(AT_ONCE);
-        while let Some((shape, NamedStream { name, listed, is_replaced })) = streams.next().await {
+        while let Some((shape, NamedStream { name, listed, is_replaced, .. })) =
+            streams.next().await
+        {
             let Some(shape) = all.checked(None, shape)? else { continue };
             let name = if !is_replaced && taken.insert(name.clone()) {
                 name
             } else {
                 listed.id.stream.to_string()
             };
-            let entry = Entry { kind: Kind::Stream, schema, name, owner: listed.owner, shape };
+            let owner = access.rights.owner_of((&listed).into()).to_owned();
+            let entry = Entry { kind: Kind::Stream, schema: Schema::Public, name, owner, shape };
             all.by_id.insert(listed.id, entry);
         }
         let mut views = stream::iter(directory.views())
@@ -169,8 +182,11 @@ impl Transaction {
             let has_name = !taken.contains(&name)
                 && directory.view(&name).is_some_and(|named| key_of(&named) == key);
             let name = if has_name { name } else { view.name_by_id() };
-            let owner = view.stream.listed.owner;
-            all.by_id.insert(key.0, Entry { kind: Kind::View, schema, name, owner, shape });
+            let owner = access.rights.owner_of(view.target()).to_owned();
+            all.by_id.insert(
+                key.0,
+                Entry { kind: Kind::View, schema: Schema::Public, name, owner, shape },
+            );
         }
         Ok(())
     }

@@ -35,6 +35,7 @@ impl Transaction {
     pub(crate) fn sibling(&self) -> Self {
         Self {
             now: self.now,
+            subject: self.subject.clone(),
             ..Self::new(
                 self.remote.as_ref().map(crate::remote::Remote::sibling),
                 Arc::clone(&self.shared),

@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::keys::keys_in;
-use cortado_engine::sql::StoredTable;
+use cortado_engine::sql::{Privileges, StoredTable};
 use cortado_engine::{Block, CachedBlock, Plan};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::part::Part;
-use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::Transaction;
-use crate::tables::Table;
+use crate::rights::Target;
+use crate::tables::{CatalogTransaction, Table};
 
 impl Transaction {
     /// The keys of some new rows of a table.
@@ -39,15 +39,19 @@ impl Transaction {
     /// Waits for the rows that the last statement has read `FOR UPDATE`. Returns whether they are unchanged; `None` if it has
     /// nothing to reserve.
     pub(crate) async fn lock_rows(&mut self) -> Result<Option<bool>, Error> {
-        let (Some(catalog), Some(remote)) = (&mut self.catalog, &mut self.remote) else {
+        let mut locks =
+            self.catalog.as_mut().map(CatalogTransaction::take_locks).unwrap_or_default();
+        if locks.is_empty() {
+            return Ok(None);
+        }
+        let access = self.access().await?;
+        let (Some(catalog), Some(remote)) = (&self.catalog, &mut self.remote) else {
             return Ok(None);
         };
-        let mut locks = catalog.take_locks();
-        locks.retain(|id, _| {
-            catalog.object(*id).is_some_and(|table| {
-                remote.port.caller().may_with(Right::Change, &table.owner).is_ok()
-            })
-        });
+        let may_change = |table| {
+            !(access.privileges(table) & (Privileges::UPDATE | Privileges::DELETE)).is_empty()
+        };
+        locks.retain(|id, _| catalog.object(*id).map(Target::from).is_some_and(may_change));
         if locks.is_empty() || !remote.catalog.has_outboxes {
             return Ok(None);
         }

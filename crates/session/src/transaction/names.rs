@@ -1,36 +1,83 @@
-//! What a name stands for. Each owner has names of its own, and `OWNER:NAME` reaches those of another one.
+//! What a name stands for. Each owner has names of its own, and `OWNER:NAME` reaches those of another one. A name in a schema
+//! is the same for all.
 
-use cortado_engine::sql::{HIDDEN, PUBLIC, nearest};
+use std::borrow::Cow;
+
+use cortado_engine::sql::{HIDDEN, NamedQuery, PUBLIC, SqlState, TEMPORARY, nearest};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Object, ObjectKind};
+use cortado_protocol::catalog::{Object, ObjectKind, schema_of};
 use cortado_sdk::{Error, requests};
 
 use super::Transaction;
 use crate::Kind;
+use crate::relation::Relation;
+use crate::rights::{Access, Target};
+use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 
 impl Transaction {
-    /// The objects that statements can name.
-    async fn listed(&mut self) -> Result<impl Iterator<Item = &Object>, Error> {
-        Ok(self.catalog().await?.objects().filter(|object| !object.name.starts_with(HIDDEN)))
+    /// The name in the first schema of a search path that has it.
+    pub(crate) async fn in_path<'n>(
+        &mut self,
+        path: Option<&[&str]>,
+        name: &'n str,
+    ) -> Result<Cow<'n, str>, Error> {
+        let is_bare =
+            || !name.contains(['.', ':', '#', HIDDEN]) && self.temporary().named(name).is_none();
+        let Some(path) = path.filter(|_| is_bare()) else { return Ok(name.into()) };
+        let candidates = self.in_each(path, name).await?;
+        for candidate in &candidates {
+            if self.public_kind_of(candidate).await?.is_some() {
+                return Ok(candidate.clone().into());
+            }
+        }
+        let last = candidates.iter().find(|candidate| *candidate == name).or(candidates.first());
+        let none = || {
+            format!(
+                "there is no table '{name}', because the search_path has no schema that you may use"
+            )
+        };
+        Ok(last.ok_or_else(|| Error::coded(SqlState::UNDEFINED_TABLE, none()))?.clone().into())
+    }
+
+    /// A name as it would be in each schema of a search path that the caller may use.
+    pub(crate) async fn in_each(
+        &mut self,
+        path: &[&str],
+        name: &str,
+    ) -> Result<Vec<String>, Error> {
+        let access = self.access().await?;
+        let schemas = access.searched(path);
+        if schemas != ["public"] {
+            self.check_complete().await?;
+        }
+        let within =
+            |schema| if schema == "public" { name.to_owned() } else { format!("{schema}.{name}") };
+        Ok(schemas.into_iter().map(within).collect())
     }
 
     /// The object of the catalog with a name, or the beginning of one, without its content. The caller's own comes first.
     pub(crate) async fn named(&mut self, name: &str) -> Result<Option<Object>, Error> {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
-        let (me, is_qualified) = (self.me(), |object: &Object| {
-            name.split_once(':') == Some((&object.owner, &object.name))
-        });
+        let access = self.access().await?;
+        let is_qualified =
+            |object: &Object| name.split_once(':') == Some((&object.owner, &object.name));
         let catalog = &*self.catalog().await?;
         let qualified = name
             .split_once(':')
             .into_iter()
             .flat_map(|(_, bare)| catalog.named(bare))
             .filter(|object| is_qualified(object));
-        let named =
-            catalog.named(name).chain(qualified).filter(|object| !object.name.starts_with(HIDDEN));
+        let named = catalog
+            .named(name)
+            .chain(qualified)
+            .filter(|object| !object.name.starts_with(HIDDEN) && access.finds((*object).into()));
         let best = named.max_by_key(|object| {
-            (object.owner == me && object.name == name, is_qualified(object), object.exists)
+            (
+                object.owner == access.name() && object.name == name,
+                is_qualified(object),
+                object.exists,
+            )
         });
         Ok(best.map(|object| Object {
             name: object.name.clone(),
@@ -54,14 +101,18 @@ impl Transaction {
     /// If several owners have given that name, and the caller is none of them.
     pub(crate) async fn resolve_public(&mut self, name: &str) -> Result<Option<Object>, Error> {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
-        let found = self.named(name).await?;
-        if found.as_ref().is_none_or(|object| object.owner == self.me()) {
+        let (found, access) = (self.named(name).await?, self.access().await?);
+        if found.as_ref().is_none_or(|object| object.owner == access.name()) {
             return Ok(found);
         }
         if matches!(self.public_kind_of(name).await?, Some(Kind::Stream | Kind::View)) {
             return Ok(None);
         }
-        let named = self.catalog().await?.named(name).filter(|object| object.exists);
+        let named = self
+            .catalog()
+            .await?
+            .named(name)
+            .filter(|object| object.exists && access.finds((*object).into()));
         let mut owners = Vec::from_iter(named.map(|object| format!("\"{}:{name}\"", object.owner)));
         owners.sort();
         match owners.len() {
@@ -86,7 +137,8 @@ impl Transaction {
     pub(crate) async fn public_kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
         let found = self.named(name).await?.filter(|object| object.exists);
         let kind = found.as_ref().map(|object| object.kind.into());
-        if self.remote.is_none() || found.is_some_and(|object| object.owner == self.me()) {
+        let access = self.access().await?;
+        if self.remote.is_none() || found.is_some_and(|object| object.owner == access.name()) {
             return Ok(kind);
         }
         let (_, directory) = self.streams().await?;
@@ -96,10 +148,73 @@ impl Transaction {
         Ok(directory.view(name).map(|_| Kind::View).or(kind))
     }
 
-    /// The objects of a kind, ordered by name, each with its shortest name.
+    /// What a statement means by a name, unless that is a temporary table.
+    pub(crate) async fn relation(&mut self, name: &str) -> Result<Option<Relation>, Error> {
+        Ok(match self.public_kind_of(name).await? {
+            Some(Kind::Stream) => self.streams().await?.1.stream(name).map(Relation::Stream),
+            Some(Kind::View) => self.streams().await?.1.view(name).map(Relation::View),
+            Some(_) => self.resolve_public(name).await?.map(Relation::Object),
+            None => None,
+        })
+    }
+
+    /// All tables, streams and views in a schema, whatever the caller's rights to them. Those in `public` are the caller's own.
+    pub(crate) async fn relations_in(&mut self, schema: &str) -> Result<Vec<Relation>, Error> {
+        let (access, catalog) = (self.access().await?, self.catalog().await?);
+        catalog.read_names();
+        let is_inside = |target: Target<'_>| match access.rights.schema_of(target.name) {
+            Some((own, _)) => own == schema,
+            None => schema == "public" && target.keeper == access.name(),
+        };
+        let objects = catalog.objects().filter(|object| {
+            object.exists && !object.name.starts_with(HIDDEN) && is_inside((*object).into())
+        });
+        let mut all = Vec::from_iter(objects.cloned().map(Relation::Object));
+        let directory = Directory::new(access.clone(), catalog.names()).inspected();
+        let streams = directory.streams().into_iter().map(Relation::Stream);
+        let views = directory.views().into_iter().map(Relation::View);
+        all.extend(streams.chain(views).filter(|relation| is_inside(relation.target())));
+        Ok(all)
+    }
+
+    /// The objects of a kind that the caller's lists show, ordered by name, each with its shortest name.
     pub(crate) async fn all(&mut self, kind: ObjectKind) -> Result<Vec<(String, JobId)>, Error> {
-        let (me, mut names) = (self.me(), Vec::new());
-        let mut listed = Vec::from_iter(self.listed().await?);
+        self.all_that(kind, Access::lists).await
+    }
+
+    /// The plain views that no statement of the caller may break: those that it lists, and those that others share.
+    pub(crate) async fn dependents(&mut self) -> Result<Vec<(String, JobId)>, Error> {
+        let reads_schema =
+            |view: NamedQuery| view.sources.values().any(|source| schema_of(source).is_some());
+        let (access, mut all) = (self.access().await?, Vec::new());
+        let has_schemas = !access.rights.schemas.is_empty();
+        let is_known =
+            |access: &Access, view: Target<'_>| access.lists(view) || access.rights.is_shared(view);
+        for (name, id) in self
+            .all_that(ObjectKind::View, |access, view| has_schemas || is_known(access, view))
+            .await?
+        {
+            let listed = self.catalog().await?.object(id).map(Target::from);
+            if listed.is_some_and(|view| is_known(&access, view))
+                || self.query(id).await.is_ok_and(reads_schema)
+            {
+                all.push((name, id));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Like [`Transaction::all`], for other objects.
+    pub(crate) async fn all_that(
+        &mut self,
+        kind: ObjectKind,
+        is_wanted: impl Fn(&Access, Target<'_>) -> bool,
+    ) -> Result<Vec<(String, JobId)>, Error> {
+        let (me, access, mut names) = (self.me(), self.access().await?, Vec::new());
+        let listed = self.catalog().await?.objects().filter(|object| {
+            !object.name.starts_with(HIDDEN) && is_wanted(&access, (*object).into())
+        });
+        let mut listed = Vec::from_iter(listed);
         listed.sort_by_key(|object| (&object.name, &object.owner));
         for alike in listed.chunk_by(|a, b| a.name == b.name) {
             for object in alike.iter().filter(|object| object.exists && object.kind == kind) {
@@ -124,6 +239,12 @@ impl Transaction {
         Ok(names)
     }
 
+    /// Checks that the caller may learn that a name stands for nothing, and that this session can know it.
+    pub(crate) async fn check_missing(&mut self, name: &str) -> Result<(), Error> {
+        self.access().await?.check_usage(name)?;
+        self.check_complete().await
+    }
+
     /// The message for a name that nothing of this kind has.
     pub(crate) async fn missing_message(
         &mut self,
@@ -131,6 +252,16 @@ impl Transaction {
         name: &str,
     ) -> Result<String, Error> {
         const FILES: &str = "Files stand in single quotes: FROM 'sales.csv'";
+        self.check_missing(name).await?;
+        if let Some(schema) =
+            schema_of(name).filter(|_| !name.starts_with(TEMPORARY) && !name.starts_with(PUBLIC))
+            && !["pg_catalog", "information_schema"].contains(&schema)
+            && !self.access().await?.rights.schemas.contains_key(schema)
+        {
+            return Ok(format!(
+                "{name} is no {kind}; write files in quotes: '{name}'. There is no schema '{schema}'"
+            ));
+        }
         if kind == Kind::Table
             && let Some(job) = self.unfinished(name).await?
         {

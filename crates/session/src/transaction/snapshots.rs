@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cortado_engine::blocks::{pack_text, unpack_text};
-use cortado_engine::sql::SqlState;
+use cortado_engine::sql::{PUBLIC, SqlState};
 use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_protocol::{JobId, client_key};
@@ -12,8 +12,9 @@ use serde_json::json;
 
 use super::Transaction;
 use crate::remote::blocks;
+use crate::rights::Target;
 use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
-use crate::{local, terms};
+use crate::{Kind, local, terms};
 
 /// A snapshot as it is listed.
 pub(crate) struct NamedSnapshot {
@@ -23,6 +24,10 @@ pub(crate) struct NamedSnapshot {
 }
 
 impl NamedSnapshot {
+    pub(crate) fn target(&self) -> Target<'_> {
+        Target { kind: Kind::Snapshot, id: self.id, name: &self.name, keeper: &self.owner }
+    }
+
     pub(crate) fn full_name(&self) -> String {
         format!("{}:{}", self.owner, self.name)
     }
@@ -38,7 +43,9 @@ impl Transaction {
                 owner: object.owner.clone(),
             })
         };
-        Ok(self.catalog().await?.objects().filter_map(listed).collect())
+        let access = self.access().await?;
+        let all = self.catalog().await?.objects().filter_map(listed);
+        Ok(all.filter(|snapshot| access.finds(snapshot.target())).collect())
     }
 
     /// The caller's snapshot with a name, or else the only one.
@@ -47,6 +54,7 @@ impl Transaction {
         name: &str,
     ) -> Result<Option<NamedSnapshot>, Error> {
         let (mut named, me) = (self.snapshots().await?, self.me());
+        let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         named.retain(|snapshot| snapshot.name == name || snapshot.full_name() == name);
         named.sort_by_key(|snapshot| snapshot.owner == me);
         if named.len() > 1 && named.iter().all(|snapshot| snapshot.owner != me) {

@@ -13,9 +13,10 @@ impl Transaction {
     pub(crate) async fn begin_standstill(&mut self) -> Result<(), Error> {
         self.end();
         if self.is_restless {
-            let streams = self.streams().await?.1.with_data();
-            let tables =
-                self.catalog().await?.objects().filter(|object| object.kind == ObjectKind::Table);
+            let (streams, access) = (self.streams().await?.1.with_data(), self.access().await?);
+            let tables = self.catalog().await?.objects().filter(|object| {
+                object.kind == ObjectKind::Table && access.keeps((*object).into())
+            });
             let all = tables
                 .map(|table| table.id)
                 .chain(streams.iter().map(|stream| stream.job()))
@@ -42,7 +43,8 @@ impl Transaction {
         let later = client.list().await;
         // A reservation also ends by itself.
         let _ = client.reserve(Vec::new()).await;
-        let is_same = self.catalog().await?.is_same(&later?);
+        let access = self.access().await?;
+        let is_same = self.catalog().await?.is_same(&later?, |target| access.keeps(target));
         self.is_restless |= !is_same;
         Ok(is_same)
     }

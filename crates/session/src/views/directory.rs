@@ -15,18 +15,27 @@ use cortado_sdk::{Error, Requests};
 
 use super::named::{NamedStream, NamedView};
 use crate::plain_view::have_one_origin;
+use crate::rights::{Access, Principal};
 
-/// The streams and views that a caller may see, at one moment.
+/// The streams and views at one moment, as a principal finds them.
 pub(crate) struct Directory {
-    /// The caller as a client.
-    me: Caller,
+    access: Access,
     /// Ordered by id.
     pub(crate) names: Arc<[Name]>,
 }
 
 impl Directory {
-    pub(crate) fn new(caller: &Caller, names: Arc<[Name]>) -> Self {
-        Self { me: Caller::new(&caller.name, Role::Client), names }
+    pub(crate) const fn new(access: Access, names: Arc<[Name]>) -> Self {
+        Self { access, names }
+    }
+
+    pub(crate) const fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// The same streams and views, whatever the principal's rights.
+    pub(crate) fn inspected(&self) -> Self {
+        Self::new(self.access.of(Principal::inspector(self.access.name())), Arc::clone(&self.names))
     }
 
     fn all_streams(&self) -> impl Iterator<Item = &Name> {
@@ -38,15 +47,30 @@ impl Directory {
         Some(&self.names[at])
     }
 
-    /// The stream that a name stands for: the caller's own, or else an admin's, or else a client's.
+    /// The stream with an id as its name.
+    fn by_id(&self, name: &str) -> Option<&Name> {
+        self.of_job(name.parse().ok()?).filter(|listed| self.access.finds((*listed).into()))
+    }
+
+    /// The stream that a name stands for: that in a schema, the caller's own, or else an admin's, or else a client's.
     fn current(&self, name: &str) -> Option<&Name> {
-        let own = self.me.stream_name(name);
+        let me = self.access.name();
         let among = |is_meant: &dyn Fn(&Name) -> bool| {
-            Name::current(self.all_streams().filter(|listed| is_meant(listed)))
+            let meant = self.all_streams().filter(|listed| is_meant(listed));
+            Name::current(meant.filter(|listed| self.access.finds((*listed).into())))
         };
-        among(&|listed| listed.owner == self.me.name && listed.full == own)
-            .or_else(|| among(&|listed| listed.full == name && listed.is_admins()))
-            .or_else(|| among(&|listed| listed.full == name))
+        if self.access.rights.schema_of(name).is_some() {
+            return among(&|listed| listed.bare() == name);
+        }
+        let own = Caller::new(me, Role::Client).stream_name(name);
+        among(&|listed| listed.owner == me && listed.full == own).or_else(|| {
+            // No grant changes what the name of a caller's own view means.
+            let is_hidden = !self.access.reads_all()
+                && self.names.iter().any(|view| view.owner == me && view.full == own);
+            among(&|listed| listed.full == name && listed.is_admins())
+                .or_else(|| among(&|listed| listed.full == name))
+                .filter(|_| !is_hidden)
+        })
     }
 
     fn is_current(&self, stream: &Name) -> bool {
@@ -55,7 +79,7 @@ impl Directory {
 
     pub(crate) fn stream(&self, name: &str) -> Option<NamedStream> {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
-        self.named(self.current(name).or_else(|| self.of_job(name.parse().ok()?))?)
+        self.named(self.current(name).or_else(|| self.by_id(name))?)
     }
 
     /// The stream with a name, for a statement that needs columns. A stream without any hides no view.
@@ -98,7 +122,10 @@ impl Directory {
         let is_short =
             self.current(listed.bare()).is_some_and(|current| current.is_namesake(listed));
         let name = if is_short { listed.bare() } else { &listed.full };
+        let is_in_schema = self.access.rights.schema_of(listed.bare()).is_some();
         listed.state.has_data().then(|| NamedStream {
+            is_in_schema,
+            has_short_views: is_short && (!is_in_schema || listed.owner == self.access.name()),
             name: name.to_owned(),
             listed: listed.clone(),
             is_replaced: !self.is_current(listed),
@@ -109,19 +136,23 @@ impl Directory {
     pub(crate) fn streams(&self) -> Vec<NamedStream> {
         let shown = self
             .all_streams()
+            .filter(|listed| self.access.lists((*listed).into()))
             .filter(|listed| listed.state == NameState::Live || self.is_current(listed));
         shown.filter_map(|listed| self.named(listed)).collect()
     }
 
-    /// The streams that queries can read, also by their ids.
+    /// The streams that the caller keeps, and that queries can read, also by their ids.
     pub(crate) fn with_data(&self) -> Vec<NamedStream> {
-        self.all_streams().filter_map(|listed| self.named(listed)).collect()
+        self.all_streams()
+            .filter(|listed| self.access.keeps((*listed).into()))
+            .filter_map(|listed| self.named(listed))
+            .collect()
     }
 
     /// All streams that have had a name. The one that has it now is the last.
     pub(crate) fn history(&self, name: &str) -> Vec<&Name> {
         let Some(last) = self.current(name) else {
-            return Vec::from_iter(name.parse().ok().and_then(|job| self.of_job(job)));
+            return Vec::from_iter(self.by_id(name));
         };
         let earlier = self.all_streams().filter(|other| other.is_namesake(last) && *other != last);
         earlier.chain([last]).collect()
@@ -132,7 +163,9 @@ impl Directory {
         let name = name.strip_prefix(PUBLIC).unwrap_or(name);
         let (prefix, bare) = name.split_at(Name::prefix(name).len());
         let job = prefix.trim_end_matches(':').parse().ok();
-        let views = self.views_where(|listed| listed.bare() == bare).into_iter();
+        let views = self
+            .views_where(|listed| listed.bare() == bare && self.access.finds(listed.into()))
+            .into_iter();
         views
             .filter(|view| {
                 view.name() == name || view.full_name() == name || Some(view.stream.job()) == job
@@ -140,13 +173,13 @@ impl Directory {
             .min_by_key(|view| {
                 let stream = &view.stream.listed;
                 let replaced = view.stream.is_replaced.then_some(std::cmp::Reverse(stream.id));
-                (stream.owner != self.me.name, !stream.is_admins(), replaced)
+                (stream.owner != self.access.name(), !stream.is_admins(), replaced)
             })
     }
 
     /// The views of all streams. `events start` can take the name of an ended stream, whose views stay.
     pub(crate) fn views(&self) -> Vec<NamedView> {
-        self.views_where(|_| true)
+        self.views_where(|listed| self.access.lists(listed.into()))
     }
 
     pub(crate) fn views_of(&self, stream: JobId) -> Vec<NamedView> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cortado_engine::sql::PUBLIC;
 use cortado_engine::view::View;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, NameId, NameState};
+use cortado_protocol::catalog::{Name, NameId, NameState, schema_of};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_sdk::Error;
@@ -13,6 +13,8 @@ use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
 
 use super::requests as views;
+use crate::kind::Kind;
+use crate::rights::Target;
 use crate::streams;
 
 /// A stream that runs, or has ended and keeps its data.
@@ -23,6 +25,9 @@ pub(crate) struct NamedStream {
     pub(crate) listed: Name,
     /// Whether another stream has its name now.
     pub(crate) is_replaced: bool,
+    pub(crate) is_in_schema: bool,
+    /// Whether the caller finds those of its views that are in no schema without its prefix.
+    pub(crate) has_short_views: bool,
 }
 
 /// What a stream's events look like now.
@@ -51,12 +56,18 @@ pub(crate) struct NamedView {
 pub(crate) struct OpenView {
     pub(crate) stream: NamedStream,
     pub(crate) id: ViewId,
+    /// See [`NamedView::bare`].
+    bare: String,
     pub(crate) view: View,
     /// The length of its definition.
     pub(crate) bytes: usize,
 }
 
 impl OpenView {
+    pub(crate) fn target(&self) -> Target<'_> {
+        self.stream.target_of(&self.bare)
+    }
+
     pub(crate) fn name_id(&self) -> NameId {
         NameId { stream: self.stream.job(), view: Some(self.id) }
     }
@@ -65,6 +76,20 @@ impl OpenView {
 impl NamedStream {
     pub(crate) fn job(&self) -> JobId {
         self.listed.id.stream
+    }
+
+    pub(crate) fn target(&self) -> Target<'_> {
+        (&self.listed).into()
+    }
+
+    /// The name that means it to all callers.
+    pub(crate) fn full_name(&self) -> &str {
+        if self.is_in_schema { self.listed.bare() } else { &self.listed.full }
+    }
+
+    /// One of its views, which need not exist.
+    pub(crate) fn target_of<'t>(&'t self, view: &'t str) -> Target<'t> {
+        Target { kind: Kind::View, name: view, ..self.target() }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -84,7 +109,12 @@ impl NamedStream {
 
     /// The caller's name for a view of this stream.
     pub(crate) fn name_of(&self, view: &str) -> String {
-        format!("{}{view}", Name::prefix(&self.name))
+        if self.has_short_views { view.to_owned() } else { self.full_name_of(view) }
+    }
+
+    fn full_name_of(&self, view: &str) -> String {
+        let prefix = if schema_of(view).is_some() { "" } else { Name::prefix(&self.listed.full) };
+        format!("{prefix}{view}")
     }
 
     pub(crate) async fn schema(&self, cluster: &dyn Requests) -> Result<StreamSchema, Error> {
@@ -139,7 +169,11 @@ impl NamedView {
 
     /// The name that means it to all callers.
     pub(crate) fn full_name(&self) -> String {
-        format!("{}{}", Name::prefix(&self.stream.listed.full), self.bare)
+        self.stream.full_name_of(&self.bare)
+    }
+
+    pub(crate) fn target(&self) -> Target<'_> {
+        self.stream.target_of(&self.bare)
     }
 
     /// The name that reaches it also if a namesake hides it.
@@ -189,7 +223,13 @@ impl NamedView {
             };
         let view = View::open(&definition)
             .map_err(|why| unreadable("view", &self.name(), &why.message))?;
-        Ok(Some(Arc::new(OpenView { stream, id, view, bytes: definition.len() })))
+        Ok(Some(Arc::new(OpenView {
+            stream,
+            id,
+            bare: self.bare.clone(),
+            view,
+            bytes: definition.len(),
+        })))
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) async fn take(
     reach: &Reach,
     listener: &dyn Listener,
 ) -> Result<Option<Arc<Snapshot>>, Error> {
-    let rounds = shared.snapshots(cluster.caller(), stream.job(), wanted, reach);
+    let rounds = shared.snapshots(cluster.sender(), stream.job(), wanted, reach);
     loop {
         let Some(snapshot) = rounds.join(round_time(), ask(cluster, stream, wanted, reach)).await?
         else {

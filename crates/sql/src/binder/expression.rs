@@ -18,6 +18,7 @@ use super::expanding::Sets;
 use super::grouping::{Grouping, Joined};
 use super::scope::{Env, Read, Scope, matching};
 use super::windowing::Windows;
+use crate::catalog::DATABASE;
 use crate::{Place, SqlError, Unprepared};
 
 /// Where an expression stands, and what it may have.
@@ -245,6 +246,9 @@ impl<'b, 'c> Block<'b, 'c> {
                         .scopes()
                         .any(|scope| !scope.of(Some(&parts[1])).is_empty()) =>
             {
+                self.path(&parts[1..])
+            }
+            Err(_) if parts.len() == 4 && parts[0].value.eq_ignore_ascii_case(DATABASE) => {
                 self.path(&parts[1..])
             }
             Err(error) if self.binder.is_corrected() => {

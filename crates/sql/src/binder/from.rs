@@ -139,9 +139,10 @@ impl Binder<'_> {
                 let Some(args) = args else {
                     let source = match (schema, version) {
                         (None, None) => self.table(name, env),
-                        (Some(schema), None) => self.in_schema(schema, name, env),
-                        (None | Some(Schema::PUBLIC), Some(version)) => {
-                            self.at_snapshot(name, version, env)
+                        (Some(schema), None) => self.in_schema(&schema, name, env),
+                        (None, Some(version)) => self.at_snapshot(None, name, version, env),
+                        (Some(schema), Some(version)) if schema.has_snapshots() => {
+                            self.at_snapshot(Some(&schema), name, version, env)
                         }
                         (Some(_), Some(_)) => {
                             Err(unsupported("a snapshot of this schema", name.span))
@@ -220,21 +221,23 @@ impl Binder<'_> {
         self.listed(name, key, env)
     }
 
-    fn in_schema(&mut self, schema: Schema, name: &Ident, env: &Env<'_>) -> Binding<Source> {
+    fn in_schema(&mut self, schema: &Schema, name: &Ident, env: &Env<'_>) -> Binding<Source> {
         if !self.is_corrected() {
             return self.table(name, env);
         }
         self.used.scans += 1;
-        self.listed(name, schema.key(name), env)
+        self.listed(name, self.key_in(schema, name), env)
     }
 
     fn at_snapshot(
         &mut self,
+        schema: Option<&Schema>,
         name: &Ident,
         version: &TableVersion,
         env: &Env<'_>,
     ) -> Binding<Source> {
-        let key = catalog_key(&name.value);
+        let key =
+            schema.map_or_else(|| catalog_key(&name.value), |schema| self.key_in(schema, name));
         let refused = [
             (self.is_view, "a snapshot in a materialized view"),
             (name.quote_style == Some('\''), "a snapshot of files"),

@@ -116,7 +116,12 @@ fn is_number(text: &str) -> bool {
 }
 
 /// The values for a generic plan of some work, at a time in microseconds since the Unix epoch. `None` if one is wrong.
-pub fn values_of(work: &Work, catalog: &Catalog, now_us: i64) -> Option<Parameters> {
+pub fn values_of(
+    work: &Work,
+    catalog: &Catalog,
+    now_us: i64,
+    subject: Option<&str>,
+) -> Option<Parameters> {
     let (mut binder, mut values) = (Binder::new(catalog), Parameters::default());
     values.push(
         Some(Cell::Number(instant::from_nanos(i128::from(now_us) * 1_000)?.into())),
@@ -127,6 +132,7 @@ pub fn values_of(work: &Work, catalog: &Catalog, now_us: i64) -> Option<Paramete
         _ => String::new(),
     };
     values.push(Some(Cell::Text(load.as_bytes())), Type::Text);
+    values.push(subject.map(|subject| Cell::Text(subject.as_bytes())), Type::Text);
     for parameter in &catalog.parameters {
         let mut compiler = binder.compiler();
         let node = match parameter {

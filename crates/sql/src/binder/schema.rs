@@ -3,40 +3,58 @@
 use sqlparser::ast::{Ident, ObjectName};
 
 use super::Binder;
-use super::call::simple_name;
-use crate::catalog::TEMPORARY;
+use crate::catalog::{AtSnapshot, DATABASE, PUBLIC, key_prefix};
 use crate::syntax::catalog_key;
 
 /// A schema, as the start of its keys in a [`Catalog`](crate::Catalog).
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Schema(&'static str);
+pub(super) struct Schema(String);
 
 impl Schema {
-    pub(super) const PUBLIC: Self = Self("");
+    /// Whether its relations can be in a snapshot.
+    pub(super) fn has_snapshots(&self) -> bool {
+        !self.0.starts_with("pg_") && self.0 != "information_schema."
+    }
+}
 
-    pub(super) fn key(self, table: &Ident) -> String {
-        self.0.to_owned() + &catalog_key(&table.value)
+/// The parts of `table`, `schema.table` or `cortado.schema.table`.
+pub(crate) fn parts_of(name: &ObjectName) -> Option<(Option<&Ident>, &Ident)> {
+    let parts: Vec<_> = name.0.iter().map(|part| part.as_ident()).collect::<Option<_>>()?;
+    match parts[..] {
+        [own] => Some((None, own)),
+        [schema, own] => Some((Some(schema), own)),
+        [database, schema, own] if database.value.eq_ignore_ascii_case(DATABASE) => {
+            Some((Some(schema), own))
+        }
+        _ => None,
     }
 }
 
 impl Binder<'_> {
     pub(super) fn schema(&self, name: &Ident) -> Option<Schema> {
-        match &*name.value.to_ascii_lowercase() {
-            "public" => Some(Schema::PUBLIC),
-            _ if !self.is_corrected() => None,
-            "pg_catalog" => Some(Schema("pg_catalog.")),
-            "information_schema" => Some(Schema("information_schema.")),
-            "pg_temp" | "pg_temp_1" => Some(Schema(TEMPORARY)),
-            _ => None,
-        }
+        let schema = Schema(key_prefix(&name.value));
+        let is_name = name.value.chars().all(|c| c.is_alphanumeric() || c == '_');
+        (schema.0 == PUBLIC || self.is_corrected() && is_name).then_some(schema)
     }
 
-    /// The parts of `table` or `schema.table`.
+    /// The schema of a table, if it is written, and its name.
     pub(super) fn table_name<'n>(
         &self,
         name: &'n ObjectName,
     ) -> Option<(Option<Schema>, &'n Ident)> {
-        let [schema, own] = &name.0[..] else { return Some((None, simple_name(name)?)) };
-        Some((Some(self.schema(schema.as_ident()?)?), own.as_ident()?))
+        match parts_of(name)? {
+            (Some(schema), own) => Some((Some(self.schema(schema)?), own)),
+            (None, own) => Some((None, own)),
+        }
+    }
+
+    /// The key of a table in a schema.
+    pub(super) fn key_in(&self, Schema(schema): &Schema, table: &Ident) -> String {
+        let (bare, has_path) = (catalog_key(&table.value), self.catalog.has_search_path);
+        let whole = format!("{schema}{bare}");
+        let is_apart = self.inside.map_or(has_path, |view| {
+            let mut keys = view.sources.keys();
+            keys.any(|key| AtSnapshot::of(key).map_or(&**key, |at| at.name) == whole)
+        });
+        if schema == PUBLIC && !is_apart { bare } else { whole }
     }
 }

@@ -1,5 +1,7 @@
 //! Binds what the catalog stores: a table without its deleted rows and dropped columns, and the query of a view.
 
+use std::collections::BTreeMap;
+
 use cortado_expr::{Comparison, Op};
 use cortado_logical::{
     ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
@@ -99,6 +101,24 @@ impl<'c> Binder<'c> {
                 name.span,
             )),
         };
-        Ok(Rows { columns: view.columns.iter().map(column).collect::<Binding<_>>()?, ..rows })
+        let columns = view.columns.iter().map(column).collect::<Binding<_>>()?;
+        let rows = Rows { columns, ..rows };
+        Ok(if view.is_barrier { self.behind_barrier(rows) } else { rows })
+    }
+
+    /// The same rows, through a projection that keeps the expressions above it from all other rows.
+    fn behind_barrier(&mut self, rows: Rows) -> Rows {
+        let (mut new_ids, scalars) = (BTreeMap::new(), &mut self.plan.scalars);
+        for id in rows.ids().into_iter().chain(rows.order.iter().map(|key| key.column)) {
+            new_ids.entry(id).or_insert_with(|| {
+                scalars.declare(scalars.name(id).to_owned(), scalars.column_type(id))
+            });
+        }
+        scalars.barriers.extend(new_ids.values());
+        let projected = new_ids.iter().map(|(old, new)| (*new, scalars.read(*old))).collect();
+        let Rows { relation, mut columns, mut order, .. } = rows;
+        columns.iter_mut().for_each(|column| column.id = new_ids[&column.id]);
+        order.iter_mut().for_each(|key| key.column = new_ids[&key.column]);
+        Rows { order, ..Rows::new(relation.project(projected), columns) }
     }
 }

@@ -1,7 +1,8 @@
 //! Moves conditions toward the scans, and simplifies the joins that they pass.
 //!
 //! A condition that can fail moves only into the filter or inner join directly below it. There it sees the same rows,
-//! and its guards are beside it or further down. Only a copy that lets the failing rows pass goes below the join.
+//! and its guards are beside it or further down. Only a copy that lets the failing rows pass goes below the join. No
+//! condition that can fail passes a projection, and only leakproof ones pass that of a view which is a barrier.
 
 use std::collections::BTreeMap;
 
@@ -76,7 +77,12 @@ fn take_through(
     }
     let safe: BTreeMap<_, _> =
         computed.iter().copied().filter(|(_, node)| !scalars.is_fallible(*node)).collect();
+    let is_barrier = computed.iter().any(|(column, _)| scalars.barriers.contains(column));
+    let held = Vec::from_iter(
+        conditions.extract_if(.., |node| is_barrier && !scalars.is_leakproof(*node)),
+    );
     let taken = take_over(conditions, &safe.keys().copied().collect(), scalars);
+    conditions.extend(held);
     let below = |node| scalars.program.substitute(node, |column| safe.get(&column).copied());
     taken.into_iter().map(below).collect()
 }

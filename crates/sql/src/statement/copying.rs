@@ -1,14 +1,13 @@
 //! Reads `COPY`.
 
 use cortado_expr::CompileError;
-use sqlparser::keywords::Keyword::{AS, FROM, TO, WITH};
+use sqlparser::keywords::Keyword::{AS, FROM, STDIN, TO, WITH};
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::catalog::INPUT;
 use crate::changes::{CopyFormat, CopyOptions, Insert};
 use crate::query::{Query, quoted};
-use crate::syntax::catalog_key;
 
 impl Reader<'_> {
     pub(super) fn copy(&mut self) -> Result<Statement, Problem> {
@@ -17,30 +16,19 @@ impl Reader<'_> {
             self.parser.expect_token(&Token::RParen)?;
             query
         } else {
-            let schema = self.peek_schema();
-            let first = self.parser.peek_nth_token(if schema.is_empty() { 0 } else { 2 }).token;
-            let is_plain =
-                !schema.is_empty() || self.parser.peek_nth_token_ref(1).token != Token::Period;
+            let start = self.parser.index();
             let all = self.query_or_table()?;
             let (at, columns) = (self.here(), self.column_names()?);
             if self.takes(&[FROM]) {
-                if !is_plain {
-                    return Err(Problem::Unsupported(
-                        "COPY FROM takes a table of the schema public or pg_temp".to_owned(),
-                        at,
-                    ));
-                }
-                let (Token::Word(name), true) = (first, self.takes_word("stdin")) else {
+                if !self.parser.peek_keyword(STDIN) {
                     return Err(Problem::Unsupported("COPY FROM is not supported for files; write INSERT INTO name SELECT * FROM 'file'".to_owned(), at));
-                };
+                }
+                self.rewind(start);
+                let (name, columns) = (self.known_name("table")?, self.column_names()?);
+                self.parser.expect_keywords(&[FROM, STDIN])?;
                 let query = Some(Query::generated(format!("FROM {}", quoted(INPUT))));
                 return Ok(Statement::CopyIn(
-                    Insert {
-                        name: format!("{schema}{}", catalog_key(&name.value)),
-                        columns,
-                        query,
-                        ..Insert::default()
-                    },
+                    Insert { name, columns, query, ..Insert::default() },
                     self.copy_options()?,
                 ));
             }

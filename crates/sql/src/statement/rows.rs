@@ -2,7 +2,8 @@
 
 use cortado_expr::is_set_function;
 use sqlparser::ast::{
-    self, GroupByExpr, SelectItem, SetExpr, TableFactor, TransactionAccessMode, TransactionMode,
+    self, GroupByExpr, SelectItem, SetExpr, Spanned, TableFactor, TransactionAccessMode,
+    TransactionMode,
 };
 use sqlparser::keywords::Keyword::{
     ABORT, AS, BEGIN, BY, CASCADE, COMMIT, CONFLICT, CONSTRAINT, DEFAULT, DELETE, DO, END, FROM,
@@ -14,6 +15,8 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
+use crate::binder::schema::parts_of;
+use crate::catalog::key_prefix;
 use crate::changes::{Assignment, Change, Insert, OnConflict, Returning, WholeRows};
 use crate::syntax::catalog_key;
 
@@ -24,7 +27,7 @@ impl Reader<'_> {
             change
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
-            let names = self.several(|reader| reader.table_name())?;
+            let names = self.several(|reader| reader.known_name("table"))?;
             // There are neither sequences nor foreign keys.
             self.takes(&[RESTART, IDENTITY]);
             self.takes(&[CASCADE]);
@@ -110,7 +113,7 @@ impl Reader<'_> {
 
     /// The name of a table, and that by which the expressions know it.
     fn target(&mut self) -> Result<(String, String), Problem> {
-        let (schema, name) = (self.schema(), self.known_name("table")?);
+        let (schema, name) = (self.schema()?, self.known_word("table")?);
         let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword);
         let alias = if is_bare || self.takes(&[AS]) {
             self.parser.parse_identifier()?.value
@@ -128,17 +131,19 @@ impl Reader<'_> {
             parser.parse_query().map(|query| source = source_of(&query, by_name))
         };
         let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
-        let whole_rows = source.zip(query.as_ref()).and_then(|((name, has_alias), query)| {
-            let [from, to] =
-                [name.span.start, name.span.end].map(|at| self.script.between(start, at).len());
+        let whole_rows = source.zip(query.as_ref()).and_then(|((whole, has_alias), query)| {
+            let (schema, name) = parts_of(&whole)?;
+            let [first, from, to] = [whole.span().start, name.span.start, name.span.end]
+                .map(|at| self.script.between(start, at).len());
             let behind = if has_alias {
                 query.text.get(to..)?.to_owned()
             } else {
                 format!(" AS {}", query.text.get(from..)?)
             };
             Some(WholeRows {
-                name: catalog_key(&name.value),
-                around: [query.text.get(..from)?.to_owned(), behind],
+                name: schema.map(|schema| key_prefix(&schema.value)).unwrap_or_default()
+                    + &catalog_key(&name.value),
+                around: [query.text.get(..first)?.to_owned(), behind],
             })
         });
         let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
@@ -273,7 +278,7 @@ fn calls_set<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
 
 /// The table of a query that selects [`WholeRows`], and whether it has an alias. It only finds that table: the binder gets
 /// all clauses of the query.
-fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::Ident, bool)> {
+fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::ObjectName, bool)> {
     let (name, has_alias) = match &*query.body {
         SetExpr::Query(inner) => source_of(inner, by_name)?,
         SetExpr::Select(select) => {
@@ -291,7 +296,7 @@ fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::Ident, bool)> {
             else {
                 return None;
             };
-            let name = name.0.last()?.as_ident().filter(|name| name.quote_style != Some('\''))?;
+            parts_of(name).filter(|(_, own)| own.quote_style != Some('\''))?;
             // Other names send the values into other columns.
             let is_renamed =
                 by_name && alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
@@ -300,8 +305,9 @@ fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::Ident, bool)> {
         }
         _ => return None,
     };
-    let mut named = query.with.iter().flat_map(|with| &with.cte_tables);
+    let (mut named, (_, own)) =
+        (query.with.iter().flat_map(|with| &with.cte_tables), parts_of(&name)?);
     named
-        .all(|query| catalog_key(&query.alias.name.value) != catalog_key(&name.value))
+        .all(|query| catalog_key(&query.alias.name.value) != catalog_key(&own.value))
         .then_some((name, has_alias))
 }

@@ -45,6 +45,8 @@ impl Reader<'_> {
             Statement::ShowQueries
         } else if self.takes_word("snapshots") {
             Statement::ShowSnapshots
+        } else if self.takes_word("grants") {
+            Statement::ShowGrants
         } else if self.takes(&[ALL]) {
             Statement::Show(None)
         } else {

@@ -78,7 +78,7 @@ impl Reader<'_> {
 
     fn new_view(&mut self, replaces: bool) -> Result<NewView, Problem> {
         let (if_not_exists, name) =
-            (!replaces && self.takes(&[IF, NOT, EXISTS]), self.name("view")?);
+            (!replaces && self.takes(&[IF, NOT, EXISTS]), self.new_name("view")?);
         let options = self.options()?;
         self.parser.expect_keyword_is(AS)?;
         Ok(NewView { name, if_not_exists, options, query: self.query()?, replaces })
@@ -95,7 +95,7 @@ impl Reader<'_> {
     }
 
     fn new_stream(&mut self) -> Result<NewStream, Problem> {
-        let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.name("stream")?);
+        let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.new_name("stream")?);
         let (mut columns, mut key, mut checks) = (Vec::new(), Vec::new(), Vec::new());
         self.list(|reader| {
             if let Some(check) = reader.check()? {

@@ -43,7 +43,7 @@ impl Reader<'_> {
             Statement::CreateTable(self.new_table(replaces, true)?)
         } else if let Some(replaces) = creates(&[VIEW]) {
             let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
-            let (name, columns) = (self.name("view")?, self.column_names()?);
+            let (name, columns) = (self.new_name("view")?, self.column_names()?);
             self.parser.expect_keyword_is(AS)?;
             let (at, query) = (self.here(), self.query()?);
             if waits_for_locks(&query.text) {
@@ -52,7 +52,7 @@ impl Reader<'_> {
             }
             Statement::CreateQuery { name, if_not_exists, replaces, columns, query }
         } else if self.takes(&[ALTER, TABLE]) {
-            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.table_name()?);
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("table")?);
             Statement::AlterTable { name, if_exists, changes: self.several(Self::table_change)? }
         } else if self.takes(&[DROP, TABLE]) {
             self.drop(ObjectKind::Table, "table")?
@@ -68,22 +68,20 @@ impl Reader<'_> {
                 _ if is_materialized => (Shown::MaterializedView, "view"),
                 _ => (Shown::View, "view"),
             };
-            Statement::ShowCreate(shown, format!("{}{}", self.schema(), self.known_name(what)?))
+            Statement::ShowCreate(shown, self.known_name(what)?)
         } else if self.takes(&[VACUUM]) {
             self.takes(&[FULL]);
             self.takes(&[ANALYZE]);
             let has_name = self.parser.peek_token_ref().token != Token::EOF;
-            Statement::Vacuum(has_name.then(|| self.table_name()).transpose()?)
+            Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
         } else {
             return Ok(None);
         }))
     }
 
     fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
-        let (if_exists, names) = (
-            self.takes(&[IF, EXISTS]),
-            self.several(|reader| Ok(format!("{}{}", reader.schema(), reader.known_name(word)?)))?,
-        );
+        let (if_exists, names) =
+            (self.takes(&[IF, EXISTS]), self.several(|reader| reader.known_name(word))?);
         Ok(Statement::Drop {
             kind,
             names,
@@ -94,17 +92,20 @@ impl Reader<'_> {
 
     fn new_table(&mut self, replaces: bool, is_temporary: bool) -> Result<NewTable, Problem> {
         let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
-        let (at, schema, name) = (self.here(), self.schema(), self.name("table")?);
-        if is_temporary && schema == catalog::PUBLIC {
+        let (at, schema, name) = (self.here(), self.schema()?, self.word("table")?);
+        let is_temporary = is_temporary || schema == catalog::TEMPORARY;
+        if is_temporary && !schema.is_empty() && schema != catalog::TEMPORARY {
+            let schema = schema.trim_end_matches('.');
             return Err(Problem::Other(
-                "a temporary table can't be in the schema public".to_owned(),
+                format!("a temporary table can't be in the schema {schema}"),
                 at,
             ));
         }
+        let name = if is_temporary { name } else { schema + &name };
         let has_list = self.parser.peek_token_ref().token == Token::LParen;
         let mut checks = Vec::new();
         let listed = has_list.then(|| self.table_columns(&mut checks)).transpose()?;
-        let temporary = (is_temporary || schema == catalog::TEMPORARY).then(|| self.on_commit());
+        let temporary = is_temporary.then(|| self.on_commit());
         let (query, constraints) = match listed {
             Some(listed) => listed,
             None if self.takes(&[AS]) => {

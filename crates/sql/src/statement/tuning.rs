@@ -23,7 +23,7 @@ impl Reader<'_> {
         } else if self.takes(&[DROP, INDEX]) {
             self.takes(&[CONCURRENTLY]);
             let if_exists = self.takes(&[IF, EXISTS]);
-            self.several(|reader| reader.table_name())?;
+            self.several(|reader| reader.known_name("table"))?;
             let _ = self.parser.parse_one_of_keywords(&[CASCADE, RESTRICT]);
             Statement::DropIndex { if_exists }
         } else if self.takes(&[ANALYZE]) {
@@ -43,7 +43,7 @@ impl Reader<'_> {
         }
         self.parser.expect_keyword_is(ON)?;
         self.takes(&[ONLY]);
-        let (table, mut values) = (self.table_name()?, Vec::new());
+        let (table, mut values) = (self.known_name("table")?, Vec::new());
         if self.takes(&[USING]) {
             self.parser.parse_identifier()?;
         }
@@ -61,7 +61,7 @@ impl Reader<'_> {
     }
 
     fn analyzed(&mut self) -> Result<Query, Problem> {
-        let (table, columns) = (self.table_name()?, self.column_names()?);
+        let (table, columns) = (self.known_name("table")?, self.column_names()?);
         Ok(selecting(columns.iter().map(|name| quoted(name)).collect(), &table))
     }
 }

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_core::Input;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
 use cortado_session::lock;
-use cortado_transport::{FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal};
+use cortado_transport::{
+    Duplex, FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal,
+};
 use quinn::{RecvStream, SendStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -93,7 +95,7 @@ async fn request(
     let needs_stand_in = matches!(request, Ok(ClientRequest::Stream(_, StreamRequest::Status)))
         && versions::lacks_parts(&frame);
     drop(frame);
-    let request = match request.and_then(|request| caller.may(request.right()).map(|()| request)) {
+    let request = match request.and_then(|request| caller.may_send(&request).map(|()| request)) {
         Ok(request) => request,
         Err(refused) => {
             return answer(writer, frame::encode(&ClientResponse::Error(refused), b"")).await;
@@ -102,6 +104,10 @@ async fn request(
     if let ClientRequest::Upload(job) = request {
         drop(room);
         return upload::serve(&shared, Upload { job, caller, share }, reader, writer).await;
+    }
+    if request == ClientRequest::Session {
+        drop(room);
+        return open_session(&shared, &caller, Duplex(writer, reader)).await;
     }
     if let ClientRequest::Log { boot, after, wait_ms } = request {
         drop(room);
@@ -137,6 +143,26 @@ async fn request(
             }
             Err(Ended::ClientLeft)
         }
+    }
+}
+
+/// Hands a stream to a session, which ends with it.
+async fn open_session(shared: &Shared, caller: &Caller, mut stream: Duplex) -> Result<(), Ended> {
+    let sessions = shared
+        .sessions
+        .as_ref()
+        .ok_or_else(|| ClientError::unavailable("this node runs no statements"));
+    match sessions.and_then(|sessions| sessions.open(caller.clone())) {
+        Ok(session) => {
+            stream
+                .0
+                .write(frame::encode(&ClientResponse::Accepted, b""))
+                .await
+                .map_err(|_| Ended::ClientLeft)?;
+            session.serve(Box::new(stream));
+            Ok(())
+        }
+        Err(refused) => answer(stream.0, frame::encode(&ClientResponse::Error(refused), b"")).await,
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cortado_core::Input;
+use cortado_http::Sessions;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, ClientResponse};
 use cortado_protocol::job::BatchHeader;
@@ -57,7 +58,7 @@ impl From<ReadError> for Ended {
 #[derive(Debug)]
 pub struct ClientEvent {
     /// A request, which [`super::Clients::reply`] answers; a batch whose payload matches its hash, which
-    /// [`super::Clients::batch_reply`] answers; or that a client has left. Uploads, `Log` and `Chaos` are
+    /// [`super::Clients::batch_reply`] answers; or that a client has left. Uploads, sessions, `Log` and `Chaos` are
     /// handled in this module, and never get here.
     pub input: Input,
     /// The span for log lines about it.
@@ -91,6 +92,7 @@ pub(super) struct Shared {
     pub(super) events: mpsc::Sender<ClientEvent>,
     pub(super) history: History,
     pub(super) chaos: Option<Chaos>,
+    pub(super) sessions: Option<Sessions>,
     pub(super) meters: Arc<Meters>,
     pub(super) waiting: Mutex<HashMap<u64, Waiting>>,
     pub(super) next_ticket: AtomicU64,

@@ -2,7 +2,8 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Access, CatalogRequest, Commit, Keys, Listing, Objects, StreamEdit, Transaction, Verdict,
+    Access, CatalogRequest, Commit, Keys, Listing, Note, NotePage, Objects, StreamEdit,
+    Transaction, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::outbox::{
@@ -41,6 +42,12 @@ fn fence() -> Fence {
     }
 }
 
+fn note() -> Note {
+    let [author, action, object, detail] =
+        ["ann", "GRANT", "t", "GRANT ALL ON t TO bob"].map(str::to_owned);
+    Note { id: 1, author, unix_ms: 2, action, object, detail }
+}
+
 pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let opening = StreamEdit::Open { edge: position().edge, unused_at: 2, fence: fence() };
     let transaction = Transaction {
@@ -52,6 +59,9 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             .collect(),
         is_leased: true,
         only_reserves: false,
+        notes: vec![note()],
+        moves_notes: Some(4),
+        sharer: Some("ann".into()),
     };
     let of_catalog = [
         CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2), may_lag: true },
@@ -59,6 +69,8 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         CatalogRequest::Transact(
             Transaction { only_reserves: true, ..Transaction::default() }.into(),
         ),
+        CatalogRequest::Note(note().into()),
+        CatalogRequest::Notes(3),
     ];
     [
         OutboxRequest::Admit(events(), vec![Probe { id: "a".into(), at_ms: -4 }]),
@@ -78,9 +90,10 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
     .into_iter()
     .chain(of_catalog.map(ClientRequest::Catalog))
+    .chain([ClientRequest::Session])
 }
 
-pub(super) fn responses() -> [ClientResponse; 3] {
+pub(super) fn responses() -> [ClientResponse; 4] {
     let outboxes = [(
         JobId(1),
         OutboxStatus {
@@ -98,6 +111,7 @@ pub(super) fn responses() -> [ClientResponse; 3] {
             outboxes,
             is_partial: true,
         }),
+        ClientResponse::Notes(NotePage { notes: vec![(3, note())], moved_at: 2 }),
         ClientResponse::Decided(Verdict::Stale, 2),
         ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], repeats: 3 })),
     ]

@@ -60,6 +60,9 @@ struct Flags {
     /// With the faults of each seed, writers that change tables and streams.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "views", "losses", "outages", "nodes", "plant"])]
     metering: bool,
+    /// With the faults of each seed, grants and revocations.
+    #[arg(long, conflicts_with_all = ["one", "large", "streams", "views", "losses", "outages", "nodes", "plant", "metering"])]
+    grants: bool,
     /// Instead of drawn runs: with the first seed, so many nodes start, gain a node, lose one, restart and run a job.
     /// Prints what each node sends.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "plant"], value_parser = clap::value_parser!(u16).range(3..512))]
@@ -91,6 +94,7 @@ impl Flags {
         command.extend(self.large.then_some(" --large"));
         command.extend(self.views.then_some(" --views"));
         command.extend(self.metering.then_some(" --metering"));
+        command.extend(self.grants.then_some(" --grants"));
         command.extend(self.losses.then_some(" --losses"));
         command.extend(self.outages.then_some(" --outages"));
         command.extend(self.one.map(|fault| format!(" --one {fault:?}")));
@@ -327,6 +331,7 @@ fn run(seed: u64, flags: &Flags, limit: Duration) -> Result<Outcome, Failure> {
         None if flags.large => Scenario::large(seed),
         None if flags.views => Scenario::with_views(seed),
         None if flags.metering => Scenario::with_metering(seed),
+        None if flags.grants => Scenario::with_grants(seed),
         None if flags.outages => Scenario::with_outage(seed),
         None if flags.losses => Scenario::with_loss(seed),
         None => Scenario::of_seed(seed),

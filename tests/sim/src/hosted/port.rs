@@ -113,6 +113,10 @@ impl Requests for SessionPort {
         self.inside.caller()
     }
 
+    fn sender(&self) -> &Caller {
+        self.inside.sender()
+    }
+
     fn patience(&self) -> Duration {
         self.inside.patience()
     }

@@ -18,6 +18,22 @@ impl Scenario {
             .metered(seed)
     }
 
+    /// The cluster and the faults of a seed, and grants as the only work.
+    #[must_use]
+    pub fn with_grants(seed: u64) -> Self {
+        let (upgrade, steps) = (None, Vec::new());
+        Self {
+            grants: true,
+            clients: 0,
+            publishers: 0,
+            upgrade,
+            steps,
+            job_ttl: None,
+            bad_scratch: None,
+            ..Self::base(seed)
+        }
+    }
+
     /// The same with streams for its writers.
     pub(super) fn metered(mut self, seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x3e_7e12);

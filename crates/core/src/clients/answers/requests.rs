@@ -266,6 +266,7 @@ impl Answers {
             | ClientRequest::Restore(..)
             | ClientRequest::Entries(_)
             | ClientRequest::Upload(_)
+            | ClientRequest::Session
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }
             | ClientRequest::JobStates { .. }

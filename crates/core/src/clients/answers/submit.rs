@@ -9,7 +9,7 @@ use cortado_protocol::client::{ClientError, ClientRequest, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::PartId;
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};
 use cortado_stream::StreamPlan;
@@ -21,6 +21,7 @@ use crate::jobs::plan_cache::NotReady;
 use crate::jobs::{queries, room};
 use crate::outbox::Outbox;
 use crate::tables::names;
+use crate::tables::requests::check_outside_of_schemas;
 
 impl Answers {
     /// A client submits a job with these rules.
@@ -134,6 +135,10 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
+    let creates_table = job.is_load() && PartId::of(job).is_none_or(|part| part.creates);
+    if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
+        check_outside_of_schemas(facts, &spec.plan_name)?;
+    }
     bound.plan.write().map_or(Ok(()), |write| caller.may_with(Right::Change, &write.owner))?;
     let tables = bound.plan.stored().iter().map(|table| ("table", &table.name, &table.owner));
     let streams = bound.plan.streams().iter().map(|stream| ("stream", &stream.name, &stream.owner));
@@ -158,11 +163,16 @@ fn submitted(
     Ok(Accepted { rules, spec, new_stream: bound.stream.clone(), new_writer })
 }
 
-/// The owner of a new job: the caller, or for an `INSERT` the table's owner, which the specification names.
+/// The owner of a new job: the caller, or the one that the specification names. That is the table's owner for an `INSERT`, or a name
+/// in parentheses for a job that its caller must not see.
 fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
     let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head())
         || PartId::of(spec.job).is_some_and(|part| spec.job.is_load() && !part.creates);
-    let owner = if is_insert && !spec.owner.is_empty() { &spec.owner } else { &caller.name };
+    let owner = if is_insert && !spec.owner.is_empty() || spec.owner.starts_with('(') {
+        &spec.owner
+    } else {
+        &caller.name
+    };
     if owner.len() > caller.name.len().max(NAME_BYTES) {
         let message = format!("the name of an owner has at most {NAME_BYTES} bytes");
         return Err(ClientError::bad_input(message));

@@ -7,7 +7,7 @@ use crate::call::{exactly, optional};
 use crate::kernels::rowwise::{or_null, value};
 use crate::registry::entry::{Entry, bound, rowwise};
 use crate::signature::Param::Of;
-use crate::signature::{BOOL, INT, INTS, TEXT, TEXTS};
+use crate::signature::{BOOL, INT, INTS, TEXT};
 
 /// There are no comments, sequences, partitions, triggers, rules, statistics or routines.
 const ABOUT_NOTHING: &str = "obj_description col_description shobj_description pg_get_serial_sequence pg_get_partkeydef \
@@ -52,11 +52,7 @@ pub(super) static ENTRIES: &[Entry] = &[
     ),
     rowwise("pg_relation_is_publishable", &[INT], BOOL, |_| value(false)),
     rowwise("pg_is_in_recovery", &[], BOOL, |_| value(false)),
-    rowwise("current_schemas", &[BOOL], TEXTS, |r| {
-        value(array::of(
-            ["pg_catalog", "public"].into_iter().skip((r.number(0) == 0).into()).map(Some),
-        ))
-    }),
+    bound("current_schemas", |c, name, args| c.current_schemas(name, exactly(name, args)?)),
     rowwise("type_oid", &[TEXT], INT, |r| or_null(postgres::oid_named(r.text(0)).map(i64::from)))
         .internal(),
     rowwise("name_key", &[TEXT], TEXT, |r| {

@@ -8,7 +8,10 @@ use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
 use crate::planner::Lookup;
-use crate::planner::lookup::add_cached;
+use crate::planner::definers::add_plain_view;
+use crate::planner::lookup::{add_cached, begin_lookup};
+use crate::planner::system::{context_of, searched};
+use crate::planner::wanted::Wanted;
 use crate::shared::briefs::{Known, Template, Verdict};
 use crate::sources::Sources;
 use crate::system::Layout;
@@ -27,7 +30,7 @@ pub(super) struct Brief {
 pub(super) enum Scope {
     /// Tables, in a transaction that has listed the catalog.
     Step,
-    /// Tables and materialized views, for a query that is a transaction of its own.
+    /// Tables and views, for a query that is a transaction of its own.
     LookUp,
     /// The same, but it must read a view.
     LookUpInView,
@@ -64,9 +67,11 @@ impl Run<'_> {
                 .map(|(key, table)| (key.clone(), shape_of(key, table)))
                 .collect(),
             with: with.cloned(),
+            has_search_path: searched(self.txn, cx).await?.is_some(),
             ..Catalog::default()
         };
-        let Some(parameters) = values_of(work, &catalog, self.txn.now().as_micros() as i64) else {
+        let (now_us, subject) = (self.txn.now().as_micros() as i64, self.txn.subject.as_deref());
+        let Some(parameters) = values_of(work, &catalog, now_us, subject) else {
             return Ok(None);
         };
         catalog.parameters.clear();
@@ -107,7 +112,7 @@ impl Run<'_> {
         let (cx, Template { work: general, catalog, signature, .. }) = (self.cx, &mut template);
         let generic = matches!(before, Some(Verdict::Seen)).then_some((&*general, &signature[..]));
         catalog.parameters.clone_from(&cx.env.options.parameters);
-        catalog.context = Some(cx.facts(self.txn.now(), self.txn.me()));
+        catalog.context = Some(context_of(self.txn, cx).await?);
         let plan = loop {
             match BriefPlan::new(work, catalog, generic) {
                 Ok(plan) => break plan.map(Arc::new),
@@ -133,32 +138,57 @@ impl Run<'_> {
         Ok(plan)
     }
 
-    /// Looks a name up. Returns whether it is that of a table, or of a view that the cache has and the scope allows.
+    /// Looks a key up. Returns whether it is that of a table, of a plain view, or of a materialized view that the cache has and the
+    /// scope allows.
     async fn add_source(
         &mut self,
-        name: &str,
+        key: &str,
         scope: Scope,
         to: &mut Catalog,
         sources: &mut Sources,
     ) -> Result<bool, Error> {
+        let name = sources.name_of(key);
         if Layout::named(name).is_some() || AtSnapshot::of(name).is_some() || name.starts_with('#')
         {
             return Ok(false);
         }
-        if scope != Scope::Step && add_cached(self.txn, name, Lookup::Cached, None, sources) {
-            to.views.extend(sources.catalog.views.remove_entry(name));
+        let (name, outer) = begin_lookup(self.txn, self.cx, key, sources).await?;
+        let is_added = self.add_named(Wanted::new(self.cx, key, &name), scope, to, sources).await;
+        outer.into_iter().for_each(|outer| self.txn.act_as_before(outer));
+        is_added
+    }
+
+    async fn add_named(
+        &mut self,
+        wanted @ Wanted { key, name, .. }: Wanted<'_>,
+        scope: Scope,
+        to: &mut Catalog,
+        sources: &mut Sources,
+    ) -> Result<bool, Error> {
+        if scope != Scope::Step && add_cached(self.txn, wanted, Lookup::Cached, sources).await? {
+            to.views.extend(sources.catalog.views.remove_entry(key));
             return Ok(true);
         }
         let found = self.txn.resolve_public(name).await?;
-        let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table)
+        let Some(found) = found.filter(|object| object.exists && !sources.pinned.contains_key(key))
         else {
             return Ok(false);
         };
-        let table = self.txn.table(found.id, &Keys::NONE).await?;
-        let stored = self.cx.original(table.id).unwrap_or(&table).stored();
-        to.stored.insert(name.to_owned(), shape_of(name, &stored));
-        sources.catalog.stored.insert(name.to_owned(), stored);
-        sources.tables.insert(name.to_owned(), table);
+        wanted.check(self.txn, (&found).into()).await?;
+        match found.kind {
+            ObjectKind::Table => {
+                let table = self.txn.table(found.id, &Keys::NONE).await?;
+                let stored = self.cx.original(table.id).unwrap_or(&table).stored();
+                to.stored.insert(key.to_owned(), shape_of(key, &stored));
+                sources.catalog.stored.insert(key.to_owned(), stored);
+                sources.tables.insert(key.to_owned(), table);
+            }
+            ObjectKind::View if scope != Scope::Step => {
+                Box::pin(add_plain_view(self.txn, key, &found, sources)).await?;
+                to.queries.extend(sources.catalog.queries.remove_entry(key));
+            }
+            ObjectKind::View | ObjectKind::Snapshot => return Ok(false),
+        }
         Ok(true)
     }
 }

@@ -20,14 +20,16 @@ const COLUMNS: [(&str, Type); 5] = [
 ];
 
 pub(crate) async fn show_queries(run: &mut Run<'_>) -> Result<Answer, Error> {
-    let mut found = Vec::new();
+    let (mut found, is_derived) = (Vec::new(), run.txn.subject.is_some());
     if let Some(remote) = run.txn.cluster() {
         let (port, mut own) = (&*remote.port, remote.shared.running.beside(remote.catalog.session));
-        if port.caller().name.is_empty() {
+        if port.caller().name.is_empty() || is_derived {
             port.caller().may(Right::Submit)?;
         }
-        own.retain(|statement| port.caller().sees(&statement.owner));
-        let jobs = requests::jobs::<ListedJob>(port).await?.jobs;
+        let sees = |owner: &str| port.caller().name == owner || port.caller().sees(owner);
+        own.retain(|statement| sees(&statement.owner));
+        let mut jobs = requests::jobs::<ListedJob>(port).await?.jobs;
+        jobs.retain(|listed| sees(&listed.owner));
         for ListedJob { job, owner, plan, state, .. } in
             jobs.into_iter().filter(|listed| !listed.is_stream && !listed.state.is_final())
         {

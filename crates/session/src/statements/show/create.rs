@@ -2,7 +2,8 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Check, Choice, NamedQuery, OnCommit, Query, Settings, Shown, SqlState, StoredColumn, quoted,
+    Check, Choice, NamedQuery, OnCommit, Privileges, Query, Settings, Shown, SqlState,
+    StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -10,10 +11,11 @@ use cortado_stream::{SchemaSet, statement_of, with_options};
 
 use crate::names::undefined;
 use crate::planner::pins::resolve_plain_view;
+use crate::planner::wanted::Wanted;
 use crate::tables::Table;
 use crate::views::options;
 use crate::work::columns_of;
-use crate::{Answer, Kind, Run, StatementContext};
+use crate::{Answer, Run, StatementContext};
 
 pub(crate) async fn show_create(
     run: &mut Run<'_>,
@@ -21,6 +23,9 @@ pub(crate) async fn show_create(
     name: &str,
 ) -> Result<Answer, Error> {
     let object = run.txn.resolve(name).await?.filter(|object| object.exists);
+    if run.txn.temporary().named(name).is_none() {
+        check_described(run, name).await?;
+    }
     let statement = match (shown, object) {
         (Shown::Table, Some(object)) if object.kind == ObjectKind::Table => {
             let table = run.txn.table(object.id, &Keys::NONE).await?;
@@ -43,11 +48,7 @@ pub(crate) async fn show_create(
         (Shown::View | Shown::MaterializedView, _) => view_text(run, name).await?,
     };
     if statement.is_none() {
-        let wanted = match shown {
-            Shown::Table => Kind::Table,
-            Shown::Stream => Kind::Stream,
-            Shown::View | Shown::MaterializedView => Kind::View,
-        };
+        let wanted = shown.into();
         let Some(kind) = run.txn.kind_of(name).await?.filter(|kind| *kind != wanted) else {
             return undefined(run.txn, wanted, name).await;
         };
@@ -55,6 +56,15 @@ pub(crate) async fn show_create(
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
     run.show(&[("statement", Type::Text)], [vec![statement]])
+}
+
+/// Any privilege shows a definition.
+async fn check_described(run: &mut Run<'_>, name: &str) -> Result<(), Error> {
+    let wanted = Wanted { key: name, name, needs: Privileges::NONE };
+    match run.txn.relation(name).await? {
+        Some(relation) => wanted.check(run.txn, relation.target()).await,
+        None => Ok(()),
+    }
 }
 
 async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Error> {
@@ -70,7 +80,7 @@ async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Err
     if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
         text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
     }
-    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted(&view.name), list(names)))
+    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted_parts(&view.name), list(names)))
 }
 
 async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
@@ -83,7 +93,9 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     note_check_settings(run.cx, schema.columns.checks());
     let message = format!("only its TOML plan can make the stream '{name}' again");
     let refused = || Error::coded(SqlState::UNSUPPORTED, message);
-    statement_of(stream.listed.bare(), &schema.text, &schema.columns).map(Some).ok_or_else(refused)
+    let (bare, is_in_schema) = (stream.listed.bare(), stream.is_in_schema);
+    let text = statement_of(bare, &schema.text, &schema.columns).ok_or_else(refused)?;
+    Ok(Some(if is_in_schema { text.replacen(&quoted(bare), &quoted_parts(bare), 1) } else { text }))
 }
 
 async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
@@ -106,7 +118,7 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
         ));
     }
     let options = with_options(&options::of_spec(&spec));
-    let (name, query) = (quoted(&named.bare), open.view.query());
+    let (name, query) = (quoted_parts(&named.bare), open.view.query());
     Ok(Some(format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}")))
 }
 
@@ -150,7 +162,12 @@ fn table_text(table: &Table, settings: &Settings) -> String {
         Some(OnCommit::DeleteRows) => ("TEMPORARY ", " ON COMMIT DELETE ROWS"),
         Some(OnCommit::Drop) => ("TEMPORARY ", " ON COMMIT DROP"),
     };
-    format!("CREATE {kind}TABLE {} ({}){on_commit}", quoted(&table.name), items.join(", "))
+    format!("CREATE {kind}TABLE {} ({}){on_commit}", quoted_parts(&table.name), items.join(", "))
+}
+
+/// A name that may have its schema.
+fn quoted_parts(name: &str) -> String {
+    Vec::from_iter(name.splitn(2, '.').map(quoted)).join(".")
 }
 
 fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {

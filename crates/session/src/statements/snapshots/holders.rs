@@ -15,7 +15,7 @@ use crate::{Kind, Run, Transaction};
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.
 pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> Result<(), Error> {
     let Some(port) = run.txn.port() else { return Ok(()) };
-    if port.caller().role == Role::Client {
+    if matches!(port.caller().role, Role::Client | Role::Member) {
         run.cx
             .note("an admin's snapshots keep deleted rows, and only an admin's VACUUM names them");
     }
@@ -23,8 +23,10 @@ pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> 
         Some(name) => Some(id_of(run.txn, name).await?),
         None => None,
     };
-    let mut removals = BTreeMap::new();
-    for listed in run.txn.snapshots().await? {
+    let (access, mut removals) = (run.txn.access().await?, BTreeMap::new());
+    for listed in
+        run.txn.snapshots().await?.into_iter().filter(|listed| access.keeps(listed.target()))
+    {
         let (snapshot, mut names) = (run.txn.open_snapshot(&listed).await?, Vec::new());
         for member in snapshot.members.iter().filter(|member| !member.parts.is_empty()) {
             let now = successor_of(run.txn, member).await?;

@@ -15,8 +15,10 @@ use futures_util::future::try_join;
 use super::months::{add_shared, by_months};
 use crate::listener::{Event, Warnings};
 use crate::planner::lookup::add_stream;
+use crate::planner::wanted::Wanted;
 use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
+use crate::runner::staleness::doubts_of;
 use crate::shared::Reach;
 use crate::snapshot::{Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
@@ -39,7 +41,7 @@ pub(super) async fn copy_stream(
 ) -> Result<(), Error> {
     let ((port, directory), job) = (run.txn.streams().await?, stream.job());
     let (id, owner, mut sources) = (job.to_string(), &stream.listed.owner, Sources::default());
-    add_stream(run.txn, &id, &id, &mut sources).await?;
+    add_stream(run.txn, Wanted::new(run.cx, &id, &id), &mut sources).await?;
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
@@ -73,7 +75,7 @@ pub(super) async fn copy_stream(
     };
     let readable = directory.readable_stream(&*port, &stream.name).await?;
     let has_name = readable.is_some_and(|stream| stream.job() == job);
-    let names = has_name.then(|| (stream.listed.bare(), stream.listed.full.clone()));
+    let names = has_name.then(|| (stream.listed.bare(), stream.full_name().to_owned()));
     let warnings = [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat();
     let of_events = member(Kind::Stream, id, names, warnings);
     let events = by_months(run, events, time.as_deref()).await?;
@@ -82,11 +84,8 @@ pub(super) async fn copy_stream(
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
         let has_name = directory.view(&name).is_some_and(|view| view.stream.job() == job);
         let names = has_name.then(|| (&*named.bare, named.full_name()));
-        let (doubts, views) = (Warnings::new(&()), [(name.clone(), Arc::clone(&open))].into());
-        let cx = StatementContext { listener: &doubts, ..run.cx };
-        run.with(cx).warn_of_views(&views).await?;
-        let warnings =
-            [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts.told()].concat();
+        let doubts = doubts_of(run.txn, &name, &open).await?;
+        let warnings = [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts].concat();
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use cortado_engine::sql::{SqlState, Statement, StoredColumn};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::part::Part;
-use cortado_protocol::rights::Right;
 use cortado_protocol::{Rules, client_key};
 use cortado_sdk::publisher::{newest_rules, now_ms};
 use cortado_sdk::{Error, blocking};
@@ -14,6 +13,7 @@ use cortado_stream::SchemaSet;
 
 use crate::draft::NewEvents;
 use crate::local::scratch::TemporaryFiles;
+use crate::names::check_target;
 use crate::statements::tables::returning::returned_rows;
 use crate::streams::events::{Event, Events, Form, Validator};
 use crate::streams::lines::Lines;
@@ -54,7 +54,7 @@ pub(crate) async fn changed_stream(
             "a change of a stream needs its client until it ends; run it without --detach",
         ));
     }
-    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    check_target(run, stream.target()).await?;
     stream.check_running()?;
     let validator = validator_of(run, port, &stream).await?;
     let lines = run.txn.pending_lines(stream.job(), validator.set)?;

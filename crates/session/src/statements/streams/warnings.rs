@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::gaps::ViewGaps;
-use cortado_protocol::rights::Right;
 use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
 use cortado_sdk::Error;
 
@@ -56,7 +55,7 @@ async fn acknowledge(
     warnings: impl Fn(&Snapshot) -> Vec<String>,
 ) -> Result<Arc<Snapshot>, Error> {
     let port = Arc::clone(&run.txn.remote()?.port);
-    port.caller().may_with(Right::Change, &stream.listed.owner)?;
+    run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
     stream.check_running()?;
     if !run.txn.has_protocol_25().await? {
         let message = "this statement needs all nodes to run this release; see `cortado nodes`";

@@ -3,7 +3,7 @@
 use cortado_engine::sql::{
     Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange, respelled,
 };
-use cortado_protocol::catalog::{Keys, ObjectKind};
+use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
@@ -80,7 +80,11 @@ async fn apply_change(
             table.name.clone_from(to);
         }
         TableChange::Rename(to) => {
-            let name = if table.owner == run.txn.me() {
+            let to = &schema_of(&table.name)
+                .map_or_else(|| to.clone(), |schema| format!("{schema}.{to}"));
+            let name = if schema_of(to).is_some() {
+                run.txn.check_create(to).await.map(|()| to.clone())?
+            } else if table.owner == run.txn.me() {
                 to.clone()
             } else {
                 format!("{}:{to}", table.owner)

@@ -8,8 +8,9 @@ use cortado_engine::sql::{
     self, Catalog, Choice, Constraints, Declared, Duplicates, Insert, Loaded, NewTable, OnConflict,
     Query, SqlState, StoredColumn, Work,
 };
-use cortado_protocol::catalog::{Content, Keys, ObjectKind};
+use cortado_protocol::catalog::{Content, Keys, ObjectKind, schema_of};
 use cortado_protocol::part::Part;
+use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::alter::{check_defaults, with_settings};
@@ -18,7 +19,9 @@ use super::update::{check_keys, replace_rows, store_table};
 use crate::context::{Rest, StatementContext};
 use crate::job::{Job, Purpose};
 use crate::listener::Warnings;
-use crate::names::{drop_temporary, make_room, make_temporary_room, take_name, target_table};
+use crate::names::{
+    drop_temporary, hand_over, make_room, make_temporary_room, replaced, take_name, target_table,
+};
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
@@ -43,14 +46,16 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
         return Ok(Answer::Unchanged);
     }
     let load = run.load_id().await?;
+    let old = if *replaces && temporary.is_none() { replaced(run.txn, name).await? } else { None };
     let mut table = Table {
         id: load.job(),
         name: name.clone(),
-        owner: run.txn.me(),
+        owner: old.map_or_else(|| run.txn.me(), |old| old.owner),
         temporary: *temporary,
         ..Table::default()
     };
     if !replaces
+        && schema_of(name).is_none()
         && checks.is_empty()
         && constraints.iter().all(|own| own.are_none())
         && let Some(answer) = try_load(run, &mut table, &[], query).await?
@@ -79,12 +84,16 @@ pub(super) async fn create_with(
     check_defaults(run, &table).await?;
     run.describe_own_load(&table, new);
     table.append_load(new);
-    let replaced = match table.temporary {
+    let gone = match table.temporary {
         Some(_) => drop_temporary(run.txn, &table.name).await.map(|_| Vec::new())?,
-        None => take_name(run.txn, &table.name).await?,
+        None => {
+            let old = replaced(run.txn, &table.name).await?;
+            hand_over(run.txn, old.as_ref(), &table.object(), false).await?;
+            take_name(run.txn, &table.name).await?
+        }
     };
     run.txn.catalog().await?.write(&table, &Keys::All);
-    check_views(run, replaced, false).await?;
+    check_views(run, gone, false).await?;
     Ok(detached_or(run, Answer::Created { table: table.name, rows: new.rows.rows }))
 }
 
@@ -207,6 +216,7 @@ async fn try_load(
     };
     if !run.cx.is_alone()
         || table.temporary.is_some()
+        || run.txn.principal().caller.may_with(Right::Change, &table.owner).is_err()
         || run.cx.env.input.is_some()
         || !table.checks.is_empty()
         || table.columns.iter().any(is_checked)

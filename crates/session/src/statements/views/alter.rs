@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{NewView, Query, SqlState, ViewChange};
+use cortado_engine::sql::{NewView, PUBLIC, Query, SqlState, ViewChange};
 use cortado_engine::view::View;
+use cortado_protocol::catalog::schema_of;
 use cortado_protocol::view::{ViewOptions, ViewRequest};
 use cortado_sdk::Error;
 
 use super::definition::{define_view, draft_view};
-use super::successors::{ChangedView, Successor, changed_view, install_successor};
-use crate::names::{claim_name, undefined};
+use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
+use crate::names::{check_new_name, claim_name, undefined};
 use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
@@ -30,6 +31,7 @@ pub(crate) async fn alter_view(
         ViewChange::Set(settings) => {
             let options =
                 options::changes(settings).map_err(|error| run.cx.script.mistake(&error))?;
+            check_webhook(run, &named.stream, options.webhook.as_ref())?;
             // A first webhook gets all rows, as that of a new view does.
             if options.webhook.is_some() && named.options(&*port).await?.webhook.is_none() {
                 install_successor(run, &old, Successor { options, ..Successor::default() }).await?;
@@ -41,17 +43,16 @@ pub(crate) async fn alter_view(
             }
         }
         ViewChange::Rename(new) => {
-            claim_name(run, Kind::View, &named.stream.name_of(new)).await?;
-            check_renaming(run, named).await?;
-            let options = ViewOptions { name: Some(new.clone()), ..ViewOptions::default() };
-            install_successor(run, &old, Successor { options, ..Successor::default() }).await?;
-            return Ok(Answer::AlteredView(named.stream.name_of(new)));
+            let new = schema_of(&named.bare)
+                .map_or_else(|| new.clone(), |schema| format!("{schema}.{new}"));
+            return rename_view(run, &old, &new).await.map(Answer::AlteredView);
         }
         ViewChange::Refresh => {
             // The stream may have another name by now.
             let query = Query::generated(old.open.view.query().to_owned());
             let job = named.stream.job().to_string();
-            let alias = Some((old.open.view.stream(), &*job));
+            let written = old.open.view.stream();
+            let alias = Some((written.strip_prefix(PUBLIC).unwrap_or(written), &*job));
             let as_created =
                 StatementContext { alias, settings: Some(old.open.view.settings()), ..run.cx };
             let (draft, _) = draft_view(&mut run.with(as_created), &query).await?;
@@ -60,6 +61,33 @@ pub(crate) async fn alter_view(
         }
     }
     Ok(Answer::AlteredView(named.name()))
+}
+
+/// Returns the name by which the caller finds the view now.
+pub(crate) async fn rename_view(
+    run: &mut Run<'_>,
+    old: &ChangedView,
+    new: &str,
+) -> Result<String, Error> {
+    let (named, stream) = (&old.named, &old.named.stream);
+    check_new_name(run.txn, stream, new).await?;
+    claim_name(run, Kind::View, &stream.name_of(new)).await?;
+    check_renaming(run, named).await?;
+    let access = run.txn.access().await?;
+    if [named.target(), stream.target_of(new)]
+        .into_iter()
+        .any(|target| access.rights.acl(target).is_some())
+    {
+        run.txn
+            .commit_rights(|rights| {
+                rights.forget_move(stream.target_of(new));
+                rights.acl_mut(named.target()).moves_to = Some(new.to_owned());
+            })
+            .await?;
+    }
+    let options = ViewOptions { name: Some(new.to_owned()), ..ViewOptions::default() };
+    install_successor(run, old, Successor { options, ..Successor::default() }).await?;
+    Ok(stream.name_of(new))
 }
 
 pub(super) async fn replace_view(

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cortado_engine::sql::{Query, SqlState};
 use cortado_engine::view::Draft;
+use cortado_protocol::catalog::schema_of;
 use cortado_sdk::Error;
 
 use crate::Run;
@@ -20,6 +21,18 @@ pub(super) async fn draft_view(
     if sources.has_private {
         let message =
             "a materialized view can't read a system relation; copy it with CREATE TABLE … AS";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    // `REFRESH` reads the text again, without a search path.
+    if let Some((written, table)) = sources
+        .tables
+        .iter()
+        .find(|(key, table)| schema_of(&table.name).is_some() && schema_of(key).is_none())
+    {
+        let message = format!(
+            "a materialized view names the tables of schemas in full; write {} for {written}",
+            table.name
+        );
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     let source = sources.streams.remove(draft.stream()).ok_or_else(not_planned)?;

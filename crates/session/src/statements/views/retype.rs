@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use cortado_engine::sql::SqlState;
 use cortado_engine::view::{EventColumn, Heir, View};
-use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::successors::{ChangedView, Successor, has_retired, install_successor};
@@ -31,7 +30,6 @@ pub(crate) async fn widen_views(
             Error::coded(SqlState::DEPENDENTS, message)
         };
         run.cx.check_outside_of_transactions()?;
-        port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
         if !run.txn.has_protocol_25().await? {
             return Err(refusal(
                 "can follow it once all nodes speak protocol 25; see `cortado nodes`",

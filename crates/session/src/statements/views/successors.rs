@@ -5,12 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cortado_engine::sql::SqlState;
 use cortado_engine::view::{Heir, View};
-use cortado_protocol::rights::Right;
+use cortado_protocol::rights::Role;
 use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
 use cortado_sdk::Error;
 use cortado_stream::time_text;
 
-use crate::views::named::{NamedView, OpenView};
+use crate::views::named::{NamedStream, NamedView, OpenView};
 use crate::views::{gaps, requests};
 use crate::{Kind, Port, Run, Transaction, streams, terms};
 
@@ -42,7 +42,7 @@ pub(crate) async fn changed_view(
     let Some(named) = directory.view(name) else { return Ok(None) };
     run.cx.check_outside_of_transactions()?;
     run.txn.check_alone()?;
-    port.caller().may_with(Right::Change, &named.stream.listed.owner)?;
+    run.txn.check_definer(named.target(), false).await?;
     named.stream.check_running()?;
     run.txn.shared().views.forget(port.caller(), name);
     let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
@@ -56,6 +56,7 @@ pub(super) async fn install_successor(
     Successor { options, definition, forgotten }: Successor,
 ) -> Result<(), Error> {
     let (port, job) = (Arc::clone(&run.txn.remote()?.port), named.stream.job());
+    check_webhook(run, &named.stream, options.webhook.as_ref())?;
     let new = (!definition.is_empty()).then(|| View::open(&definition));
     let new = new.transpose()?;
     let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
@@ -78,6 +79,23 @@ pub(super) async fn install_successor(
     run.txn.remote()?.forget_streams();
     if let Some((heir, new)) = heir.zip(new.as_ref()) {
         tell_of_history(run, named, heir, new).await;
+    }
+    Ok(())
+}
+
+/// The webhooks of an admin's stream may reach private addresses, so no other owner of it sets one.
+pub(super) fn check_webhook(
+    run: &Run<'_>,
+    stream: &NamedStream,
+    webhook: Option<&String>,
+) -> Result<(), Error> {
+    if webhook.is_some()
+        && stream.listed.is_admins()
+        && run.txn.principal().caller.role != Role::Admin
+    {
+        return Err(Error::forbidden(
+            "an admin has started the stream, so only an admin sets the webhooks of its views",
+        ));
     }
     Ok(())
 }

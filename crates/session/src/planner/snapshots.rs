@@ -1,0 +1,99 @@
+//! Looks up the members of snapshots. Another owner's snapshot shows only what the principal may read now, too.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use cortado_engine::sql::{AtSnapshot, PUBLIC, Privileges, SqlState};
+use cortado_protocol::rights::Right;
+use cortado_sdk::Error;
+
+use super::definers::add_query;
+use super::wanted::{Wanted, may_query_events};
+use crate::relation::Relation;
+use crate::rights::Target;
+use crate::snapshot::Member;
+use crate::sources::Sources;
+use crate::{Kind, StatementContext, Transaction};
+
+/// Adds a member of a snapshot to the sources of a query.
+pub(super) async fn add_member(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    wanted @ Wanted { key, .. }: Wanted<'_>,
+    at: AtSnapshot<'_>,
+    sources: &mut Sources,
+) -> Result<(), Error> {
+    let at = AtSnapshot { name: at.name.strip_prefix(PUBLIC).unwrap_or(at.name), ..at };
+    let Some(listed) = txn.snapshot_named(at.snapshot).await? else {
+        txn.check_complete().await?;
+        return Err(no_such_snapshot(at.snapshot));
+    };
+    let (access, hides) = (txn.access().await?, sources.hides(key));
+    access.check(listed.target(), Privileges::SELECT)?;
+    let snapshot = match sources.snapshots.entry(listed.id) {
+        Entry::Occupied(open) => open.into_mut(),
+        Entry::Vacant(place) => place.insert(txn.open_snapshot(&listed).await?),
+    };
+    let is_whole = access.reads_all() || access.owns(listed.target());
+    let denied = || {
+        access.denied(&format!("{} in the snapshot {}", at.name, listed.name), Privileges::SELECT)
+    };
+    let member = snapshot
+        .find(access.name(), at)
+        .map_err(|error| if is_whole { error } else { denied() })?;
+    let (member, rows) = (member.clone(), snapshot.table(member, key).stored());
+    // A client can store any manifest for its own snapshot, and the nodes trust the session that reads it.
+    let is_admins = access.rights.acl(listed.target()).is_some_and(|acl| acl.is_admins);
+    if !(access.reads_all() || is_admins || member.owner == listed.owner) {
+        return Err(denied());
+    }
+    let present = match is_whole {
+        true => None,
+        false => Some(present(txn, &member).await?.ok_or_else(denied)?),
+    };
+    let target = present.as_ref().map_or(listed.target(), Relation::target);
+    if !is_whole {
+        wanted.check(txn, target).await?;
+    }
+    // The events of a stream are no more open in a snapshot than now.
+    let stream = Target { kind: Kind::Stream, id: member.id, ..target };
+    if member.kind == Kind::Stream && !may_query_events(txn, stream).await? {
+        access.caller().may(Right::Submit)?;
+    }
+    if let Some(why) = &member.failure {
+        return Err(Error::Ended(why.clone().reworded(|why| {
+            let why = if hides { "it could not be computed" } else { why };
+            format!("the snapshot '{}' lacks the view '{}': {why}", listed.name, member.name)
+        })));
+    }
+    let warnings = member
+        .warnings
+        .iter()
+        .map(|warning| format!("at the snapshot '{}', {warning}", listed.name));
+    sources.warn_of(key, cx.listener, warnings);
+    let snapshot = &listed.full_name();
+    match member.query_at(snapshot) {
+        Some(query) => add_query(txn, key, target, (query, BTreeMap::new()), sources).await?,
+        None => drop(sources.catalog.stored.insert(key.to_owned(), rows)),
+    }
+    sources
+        .full_names
+        .insert(key.to_owned(), AtSnapshot { name: member.full_name(), snapshot }.to_string());
+    Ok(())
+}
+
+/// What has become of a member: the object with its id, or else whatever has its name.
+async fn present(txn: &mut Transaction, member: &Member) -> Result<Option<Relation>, Error> {
+    let found = match txn.catalog().await?.object(member.id) {
+        Some(object) => Some(Relation::Object(object.clone())),
+        None => txn.relation(member.full_name()).await?,
+    };
+    Ok(found.filter(|found| found.target().keeper == member.owner))
+}
+
+pub(crate) fn no_such_snapshot(name: &str) -> Error {
+    Error::coded(
+        SqlState::UNDEFINED_OBJECT,
+        format!("there is no snapshot '{name}'; SHOW SNAPSHOTS lists yours"),
+    )
+}

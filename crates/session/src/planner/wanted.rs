@@ -1,0 +1,49 @@
+//! What a query wants of a name, and whether it may have that.
+
+use cortado_engine::sql::Privileges;
+use cortado_protocol::rights::Role;
+use cortado_sdk::Error;
+
+use crate::rights::Target;
+use crate::{StatementContext, Transaction};
+
+/// A name that a query reads, and its key in the query's catalog.
+#[derive(Clone, Copy)]
+pub(crate) struct Wanted<'w> {
+    pub(crate) key: &'w str,
+    /// It has its schema.
+    pub(crate) name: &'w str,
+    /// The privileges that the query needs.
+    pub(crate) needs: Privileges,
+}
+
+impl<'w> Wanted<'w> {
+    /// A query that is only described needs no privilege, like one that is prepared in PostgreSQL.
+    pub(crate) const fn new(cx: StatementContext<'_>, key: &'w str, name: &'w str) -> Self {
+        Self { key, name, needs: if cx.only_binds { Privileges::NONE } else { Privileges::SELECT } }
+    }
+
+    /// Checks the principal's right to what the name stands for.
+    pub(crate) async fn check(
+        self,
+        txn: &mut Transaction,
+        target: Target<'_>,
+    ) -> Result<(), Error> {
+        let access = txn.access().await?;
+        let is_secret = access.privileges(target).is_empty();
+        access.check(target, if is_secret { Privileges::SELECT } else { self.needs })
+    }
+}
+
+/// The role reader does not reach events, but a grant does.
+pub(super) async fn may_query_events(
+    txn: &mut Transaction,
+    stream: Target<'_>,
+) -> Result<bool, Error> {
+    let access = txn.access().await?;
+    match access.caller().role {
+        Role::Reader if access.granted(stream).is_empty() => Ok(false),
+        Role::Reader => txn.check_trusted().map(|()| true),
+        _ => Ok(true),
+    }
+}

@@ -1,0 +1,266 @@
+//! What one caller may do under the rights of one moment.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cortado_engine::sql::{EVERYONE, OWN_SCHEMA, Privileges, SqlState};
+use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_sdk::Error;
+
+use super::{Acl, Rights, Target};
+
+/// For whom names are looked up and privileges are checked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Principal {
+    pub(crate) caller: Caller,
+    pub(crate) standing: Standing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// It has sent the statement.
+    Caller,
+    /// The same with a derived token, which owns nothing and only reads.
+    Derived,
+    /// It owns the plain view that is being read. The view's names were looked up when it was made, so they need no `USAGE`.
+    Definer,
+}
+
+impl Principal {
+    pub(crate) fn definer(name: &str, is_admin: bool) -> Self {
+        let role = if is_admin { Role::Admin } else { Role::Member };
+        Self { caller: Caller::new(name, role), standing: Standing::Definer }
+    }
+
+    /// The session itself, which looks at all relations for a caller, and shows none of their rows.
+    pub(crate) fn inspector(name: &str) -> Self {
+        Self { caller: Caller::new(name, Role::Admin), standing: Standing::Caller }
+    }
+}
+
+/// A principal with the rights that hold for its statement. Cloning is cheap.
+#[derive(Clone)]
+pub(crate) struct Access {
+    pub(crate) rights: Arc<Rights>,
+    /// The principal, with its name and its roles.
+    who: Arc<(Principal, BTreeSet<String>)>,
+}
+
+impl Access {
+    pub(crate) fn new(rights: Arc<Rights>, principal: Principal) -> Self {
+        let names = match &*principal.caller.name {
+            "" => BTreeSet::new(),
+            name => rights.names_of(name),
+        };
+        Self { rights, who: Arc::new((principal, names)) }
+    }
+
+    /// The same rights for another principal.
+    pub(crate) fn of(&self, principal: Principal) -> Self {
+        Self::new(Arc::clone(&self.rights), principal)
+    }
+
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.who.0.caller
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.caller().name
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        self.who.0.standing
+    }
+
+    pub(crate) fn is_admin(&self) -> bool {
+        self.caller().role == Role::Admin
+    }
+
+    pub(crate) fn reads_all(&self) -> bool {
+        matches!(self.caller().role, Role::Admin | Role::Reader)
+    }
+
+    fn only_reads(&self) -> bool {
+        self.caller().role == Role::Reader || self.standing() == Standing::Derived
+    }
+
+    /// Whether it has all that a name or a role has.
+    pub(crate) fn acts_for(&self, name: &str) -> bool {
+        self.is_admin() || !self.only_reads() && self.who.1.contains(name)
+    }
+
+    /// Whether a grant to a name counts for it.
+    pub(crate) fn is_grantee(&self, name: &str) -> bool {
+        self.who.1.contains(name) || name == EVERYONE && !self.who.1.is_empty()
+    }
+
+    fn granted_by(&self, acl: &Acl) -> Privileges {
+        let own = acl.grants.iter().filter(|(grantee, _)| self.is_grantee(grantee));
+        let all = own.fold(Privileges::NONE, |all, (_, privileges)| all | *privileges);
+        if self.only_reads() { all & (Privileges::SELECT | Privileges::USAGE) } else { all }
+    }
+
+    /// What grants give it of a relation.
+    pub(crate) fn granted(&self, target: Target<'_>) -> Privileges {
+        self.rights.acl(target).map_or(Privileges::NONE, |acl| self.granted_by(acl))
+    }
+
+    pub(crate) fn owns(&self, target: Target<'_>) -> bool {
+        self.is_admin() || self.acts_for(self.rights.owner_of(target))
+    }
+
+    pub(crate) fn privileges(&self, target: Target<'_>) -> Privileges {
+        match self.caller().role {
+            _ if self.owns(target) => Privileges::OF_RELATIONS,
+            Role::Reader => Privileges::SELECT,
+            _ => self.granted(target),
+        }
+    }
+
+    pub(crate) fn owns_schema(&self, acl: &Acl) -> bool {
+        self.acts_for(acl.owner.as_deref().unwrap_or_default())
+    }
+
+    pub(crate) fn privileges_in(&self, acl: &Acl) -> Privileges {
+        match self.caller().role {
+            _ if self.owns_schema(acl) => Privileges::OF_SCHEMAS,
+            Role::Reader => Privileges::USAGE,
+            _ => self.granted_by(acl),
+        }
+    }
+
+    /// Whether a relation is its own for the nodes, too, or its role reads everything.
+    pub(crate) fn keeps(&self, target: Target<'_>) -> bool {
+        self.reads_all() || self.name() == target.keeper && self.owns(target)
+    }
+
+    /// Whether its statements can name a relation. Only the names in schemas are no secret.
+    pub(crate) fn finds(&self, target: Target<'_>) -> bool {
+        self.reads_all()
+            || self.standing() == Standing::Definer
+            || self.standing() == Standing::Caller && self.name() == target.keeper
+            || self.rights.schema_of(target.name).is_some()
+            || !self.privileges(target).is_empty()
+    }
+
+    /// Whether its lists show a relation.
+    pub(crate) fn lists(&self, target: Target<'_>) -> bool {
+        match self.rights.schema_of(target.name) {
+            _ if self.reads_all() => true,
+            Some((_, acl)) if self.owns_schema(acl) => true,
+            Some((_, acl)) if !self.privileges_in(acl).contains(Privileges::USAGE) => false,
+            _ => !self.privileges(target).is_empty(),
+        }
+    }
+
+    /// Whether a schema, a role or a grant may give it more than it keeps.
+    pub(crate) fn may_have_more(&self) -> bool {
+        let concerns =
+            |acl: &Acl| acl.grants.keys().chain(&acl.owner).any(|name| self.is_grantee(name));
+        self.who.1.len() > 1 || self.rights.acls().any(concerns)
+    }
+
+    /// Of the schemas in a search path, those that exist and that it may use.
+    pub(crate) fn searched<'p>(&'p self, path: &[&'p str]) -> Vec<&'p str> {
+        let usable = |schema: &'p str| match self.rights.schemas.get(schema) {
+            // Anybody can create a schema with another caller's name.
+            _ if schema == OWN_SCHEMA => {
+                let own = self.rights.schemas.get(self.name())?;
+                (own.owner.as_deref() == Some(self.name())).then(|| self.name())
+            }
+            Some(acl) => self.privileges_in(acl).contains(Privileges::USAGE).then_some(schema),
+            None => (schema == "public").then_some(schema),
+        };
+        path.iter().copied().filter_map(usable).collect()
+    }
+
+    /// Checks that it may look for a name in the schema of that name.
+    pub(crate) fn check_usage(&self, name: &str) -> Result<(), Error> {
+        match self.rights.schema_of(name).filter(|_| self.standing() != Standing::Definer) {
+            Some((schema, _)) => self.check_in(schema, Privileges::USAGE),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn check_in(&self, schema: &str, needed: Privileges) -> Result<(), Error> {
+        match self.privileges_in(self.schema(schema)?).contains(needed) {
+            true => Ok(()),
+            false => Err(self.denied(&format!("schema {schema}"), needed)),
+        }
+    }
+
+    pub(crate) fn schema(&self, name: &str) -> Result<&Acl, Error> {
+        self.rights.schemas.get(name).ok_or_else(|| {
+            let message = format!("there is no schema '{name}'; CREATE SCHEMA {name} makes it");
+            Error::coded(SqlState::NO_SUCH_SCHEMA, message)
+        })
+    }
+
+    pub(crate) fn check(&self, target: Target<'_>, needed: Privileges) -> Result<(), Error> {
+        self.check_usage(target.name)?;
+        let lacking = needed - self.privileges(target);
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        self.caller().may(Right::Write)?;
+        Err(self.denied(&format!("{} {}", target.kind, target.name), lacking))
+    }
+
+    pub(crate) fn check_owner(&self, target: Target<'_>) -> Result<(), Error> {
+        self.check_usage(target.name)?;
+        if self.owns(target) {
+            return Ok(());
+        }
+        self.caller().may(Right::Write)?;
+        Err(self
+            .not_owner(&format!("{} {}", target.kind, target.name), self.rights.owner_of(target)))
+    }
+
+    /// The owner of a schema may drop all that is in it.
+    pub(crate) fn check_drop(&self, target: Target<'_>) -> Result<(), Error> {
+        match self.rights.schema_of(target.name) {
+            Some((_, acl)) if self.owns_schema(acl) => Ok(()),
+            _ => self.check_owner(target),
+        }
+    }
+
+    pub(crate) fn denied(&self, what: &str, lacking: Privileges) -> Error {
+        let who = match self.standing() {
+            Standing::Definer => "the owner of a view that reads it, ",
+            _ => "",
+        };
+        Error::forbidden(format!(
+            "permission denied for {what}: {who}'{}' lacks {lacking}; its owner or an admin can GRANT that",
+            self.name()
+        ))
+    }
+
+    pub(crate) fn not_owner(&self, what: &str, owner: &str) -> Error {
+        Error::forbidden(format!(
+            "must be owner of {what}: it belongs to '{owner}', so this takes that name or the role admin"
+        ))
+    }
+
+    /// With whose rights it reads the sources of a plain view; `None` for its own.
+    pub(crate) fn definer_of(&self, view: Target<'_>, reads: Reads) -> Option<Principal> {
+        let is_own = view.keeper == self.name();
+        let switches = match (self.standing(), self.caller().role) {
+            (Standing::Definer | Standing::Derived, _) => true,
+            (_, Role::Admin) => false,
+            (_, Role::Reader) => reads.events && !self.granted(view).is_empty(),
+            _ => !is_own || reads.schemas,
+        };
+        let is_admin =
+            is_own && self.is_admin() || self.rights.acl(view).is_some_and(|acl| acl.is_admins);
+        switches.then(|| Principal::definer(view.keeper, is_admin))
+    }
+}
+
+/// What a plain view reads.
+#[derive(Clone, Copy)]
+pub(crate) struct Reads {
+    /// Events, which a reader can query only by a grant.
+    pub(crate) events: bool,
+    /// Relations in schemas, for which its owner needs no `USAGE`.
+    pub(crate) schemas: bool,
+}

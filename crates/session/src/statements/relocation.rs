@@ -1,0 +1,200 @@
+//! `ALTER … SET SCHEMA` and `ALTER … OWNER TO`. The plain views that read a relation follow it.
+
+use cortado_engine::sql::{Destination, Privileges, Shown, SqlState};
+use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
+use cortado_sdk::Error;
+
+use super::schemas::check_new_owner;
+use super::streams::rename_stream;
+use super::views::alter::rename_view;
+use super::views::successors::changed_view;
+use crate::names::{make_room, nothing_to_drop, take_name};
+use crate::plain_view::PlainView;
+use crate::relation::Relation;
+use crate::rights::{Access, Acl, Principal, Target};
+use crate::tables::{Table, definition_of};
+use crate::{Answer, Kind, Run, Transaction};
+
+pub(super) async fn relocate(
+    run: &mut Run<'_>,
+    shown: Shown,
+    name: &str,
+    if_exists: bool,
+    to: &Destination,
+) -> Result<Answer, Error> {
+    run.txn.check_trusted()?;
+    if run.txn.temporary().named(name).is_some() {
+        let message = format!("'{name}' is a temporary table; copy it with CREATE TABLE … AS");
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    let Some(relation) = run.txn.relation(name).await? else {
+        return nothing_to_drop(run, shown.into(), name, if_exists).await;
+    };
+    let (access, target) = (run.txn.access().await?, relation.target());
+    access.check_owner(target)?;
+    let fits = match shown {
+        Shown::Table => true,
+        Shown::View => matches!(target.kind, Kind::View | Kind::PlainView),
+        Shown::Stream | Shown::MaterializedView => target.kind == shown.into(),
+    };
+    if !fits {
+        let message =
+            format!("'{name}' is a {}; write ALTER {}", target.kind, target.kind.keywords());
+        return Err(Error::coded(SqlState::WRONG_KIND, message));
+    }
+    let new = match to {
+        Destination::Schema(schema) => set_schema(run, &access, &relation, schema).await?,
+        Destination::Owner(owner) => give_away(run, &access, &relation, owner).await?,
+    };
+    Ok(new.map_or(Answer::Unchanged, |name| match target.kind {
+        Kind::Table => Answer::AlteredTable(name),
+        Kind::Stream => Answer::Altered(name),
+        _ => Answer::AlteredView(name),
+    }))
+}
+
+/// Returns the new name, unless nothing changes.
+async fn set_schema(
+    run: &mut Run<'_>,
+    access: &Access,
+    relation: &Relation,
+    schema: &str,
+) -> Result<Option<String>, Error> {
+    let old = relation.target().name;
+    let bare = access.rights.schema_of(old).map_or(old, |(schema, _)| &old[schema.len() + 1..]);
+    let new = if schema == "public" { bare.to_owned() } else { format!("{schema}.{bare}") };
+    if new == old {
+        return run.txn.check_create(&new).await.map(|()| None);
+    }
+    match relation {
+        Relation::Object(object) => {
+            run.txn.check_create(&new).await?;
+            let moved = Object { name: new.clone(), ..object.clone() };
+            claim(run, &moved).await?;
+            if object.kind == ObjectKind::Table {
+                let table =
+                    Table { name: new.clone(), ..run.txn.table(object.id, &Keys::NONE).await? };
+                run.txn.catalog().await?.write(&table, &Keys::NONE);
+            } else {
+                let view =
+                    Object { name: new.clone(), ..run.txn.object(object.id, &Keys::NONE).await? };
+                run.txn.catalog().await?.put(view);
+            }
+            follow(run.txn, object, &moved).await?;
+        }
+        Relation::Stream(stream) => {
+            run.cx.check_outside_of_transactions()?;
+            stream.check_running()?;
+            rename_stream(run, stream, &new).await?;
+        }
+        Relation::View(view) => {
+            let old = changed_view(run, &view.name_by_id()).await?.ok_or_else(Error::stale)?;
+            rename_view(run, &old, &new).await?;
+        }
+    }
+    Ok(Some(new))
+}
+
+/// Returns the name, unless nothing changes.
+async fn give_away(
+    run: &mut Run<'_>,
+    access: &Access,
+    relation: &Relation,
+    written: &str,
+) -> Result<Option<String>, Error> {
+    let target = relation.target();
+    if super::grants::name_of(access, written) == access.rights.owner_of(target) {
+        return Ok(None);
+    }
+    let owner = check_new_owner(access, written)?;
+    if let Some((schema, _)) = access.rights.schema_of(target.name).filter(|_| !access.is_admin()) {
+        access.of(Principal::definer(owner, false)).check_in(schema, Privileges::CREATE)?;
+    }
+    let (mut rights, new) = (run.txn.rights_to_change().await?, run.txn.new_id().await?.job());
+    let mut acl = Acl { is_admins: false, ..rights.acl(target).cloned().unwrap_or_default() };
+    acl.grants.remove(owner);
+    let (old, stream) = match relation {
+        Relation::Object(old) => (Some(old), None),
+        Relation::Stream(stream) => (None, Some(stream)),
+        Relation::View(view) => (None, Some(&view.stream)),
+    };
+    if let Some(old) = old {
+        let moved = Object { id: new, owner: owner.to_owned(), changed: 0, ..old.clone() };
+        replace(run, old, &moved).await?;
+        rights.take(target);
+        *rights.acl_mut((&moved).into()) = acl;
+    } else {
+        *rights.acl_mut(target) = Acl { owner: Some(owner.to_owned()), ..acl };
+    }
+    if stream.is_some_and(|stream| !stream.listed.is_admins()) && owner != target.keeper {
+        run.cx.warn(&format!(
+            "'{}' has started the stream, so a client of that name can still publish to it, read it and end it; revoke those certificates and tokens if it must not",
+            target.keeper
+        ));
+    }
+    let Target { name, .. } = target;
+    run.txn.put_rights(rights).await.map(|()| Some(name.to_owned()))
+}
+
+/// Puts another owner's copy in the place of a table or a plain view. The rows are written again, since each block names its owner.
+async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Error> {
+    if old.kind == ObjectKind::Table {
+        let table = run.txn.table(old.id, &Keys::All).await?;
+        let (mut step, counters) = (table.copy(false), table.content.counters);
+        let mut copy =
+            Table { id: new.id, owner: new.owner.clone(), content: Content::default(), ..table };
+        step.write.owner.clone_from(&new.owner);
+        let written = run.aside().write(&mut copy, step).await?;
+        copy.append(written.rows);
+        (copy.content.counters.loads, copy.content.counters.fingerprint) =
+            (counters.loads, counters.fingerprint);
+        run.txn.catalog().await?.remove(old.id);
+        claim(run, new).await?;
+        run.txn.catalog().await?.write(&copy, &Keys::All);
+    } else {
+        let content = run.txn.object(old.id, &Keys::NONE).await?.content;
+        run.txn.catalog().await?.remove(old.id);
+        claim(run, new).await?;
+        run.txn.catalog().await?.put(Object { content, ..new.clone() });
+    }
+    follow(run.txn, old, new).await
+}
+
+/// Checks that nothing of its owner, or of its schema, has the name of an object.
+async fn claim(run: &mut Run<'_>, new: &Object) -> Result<(), Error> {
+    let (outer, name) = (run.txn.inspect().await?, new.full_name());
+    make_room(run, new.kind, &name, false, false).await?;
+    take_name(run.txn, &name).await?;
+    run.txn.act_as_before(outer);
+    let is_taken = run
+        .txn
+        .catalog()
+        .await?
+        .names()
+        .iter()
+        .any(|listed| listed.state.has_data() && listed.is_called(&new.owner, &new.name));
+    let taken = || {
+        format!(
+            "'{}' has a stream or a materialized view '{}'; rename one of them first",
+            new.owner, new.name
+        )
+    };
+    if is_taken { Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(taken()))) } else { Ok(()) }
+}
+
+/// Lets the plain views of all owners read an object under its new name.
+async fn follow(txn: &mut Transaction, old: &Object, new: &Object) -> Result<(), Error> {
+    let (old, new) = (old.full_name(), new.full_name());
+    for (_, id) in txn.all_that(ObjectKind::View, |_, _| old != new).await? {
+        let object = txn.object(id, &Keys::NONE).await?;
+        // No query can read it.
+        let Ok(mut view) = definition_of::<PlainView>(&object) else { continue };
+        let sources =
+            Vec::from_iter(view.query.sources.values_mut().filter(|source| **source == old));
+        if !sources.is_empty() {
+            sources.into_iter().for_each(|source| source.clone_from(&new));
+            txn.catalog().await?.put(Object { content: Some(view.content()), ..object });
+        }
+    }
+    Ok(())
+}

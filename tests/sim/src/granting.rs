@@ -1,0 +1,97 @@
+//! An owner grants and revokes under the faults of a seed. After each change, a member asks at any node.
+
+use std::time::Duration;
+
+use cortado_engine::sql::SqlState;
+use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::{Error, terms};
+use cortado_session::inside::Inside;
+use cortado_session::{Answer, Script};
+
+use crate::hosted::{Hosted, Machine, Message, Returned, SessionPort, Witness};
+
+/// Each of these can run again after an unknown outcome.
+const DEFINITIONS: [&str; 6] = [
+    "CREATE SCHEMA IF NOT EXISTS billing",
+    "CREATE TABLE IF NOT EXISTS billing.totals (subject text PRIMARY KEY, n bigint)",
+    "INSERT INTO billing.totals VALUES ('acme', 0), ('zeta', -1) ON CONFLICT DO NOTHING",
+    "CREATE OR REPLACE VIEW billing.mine AS SELECT n FROM billing.totals WHERE subject = token_subject()",
+    "GRANT USAGE ON SCHEMA billing TO portal",
+    "GRANT UPDATE ON billing.totals TO finance; GRANT SELECT ON billing.totals TO finance; GRANT USAGE ON SCHEMA billing TO finance",
+];
+const ROUNDS: u64 = 6;
+
+/// The program checks its own answers.
+struct Unwatched;
+
+impl Witness for Unwatched {
+    fn answered(&mut self, _: Duration, _: &Message, _: &Returned) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// The client that does all of this in a cluster of so many nodes.
+pub(crate) fn granter(nodes: usize) -> Hosted {
+    let program = async move |machine: Machine| {
+        let run = async |name: &str, role, sql: &str| {
+            run(&machine, nodes, Caller::new(name, role), sql).await
+        };
+        let change = async |name, role, sql: &str| {
+            run(name, role, sql).await.map_err(|error| format!("{sql}: {error}"))
+        };
+        for definition in DEFINITIONS {
+            change("gateway", Role::Client, definition).await?;
+        }
+        for round in 1..=ROUNDS {
+            change(
+                "finance",
+                Role::Member,
+                &format!("UPDATE billing.totals SET n = {round} WHERE subject = 'acme'"),
+            )
+            .await?;
+            let (verb, to, expected) = match round % 2 {
+                1 => ("GRANT", "TO", Ok(round.to_string())),
+                _ => ("REVOKE", "FROM", Err(SqlState::FORBIDDEN)),
+            };
+            change("gateway", Role::Client, &format!("{verb} SELECT ON billing.mine {to} portal"))
+                .await?;
+            for _ in 0..3 {
+                let seen = run("portal", Role::Member, "FROM billing.mine").await;
+                if seen.as_ref().map_err(Error::code) != expected.as_ref().map_err(|code| *code) {
+                    return Err(format!(
+                        "after {verb} in round {round}, the member has got {seen:?}"
+                    ));
+                }
+            }
+        }
+        let recorded =
+            "SELECT count(*) >= 3 FROM cortado_changes WHERE action = 'REVOKE' AND who = 'gateway'";
+        match &*change("boss", Role::Admin, recorded).await? {
+            "true" => Ok(()),
+            _ => Err("cortado_changes lacks a revocation".to_owned()),
+        }
+    };
+    Hosted::new(program).watched_by(Unwatched)
+}
+
+/// Runs a script in the session of a node until one answers. Returns the values of its rows.
+async fn run(machine: &Machine, nodes: usize, caller: Caller, sql: &str) -> Result<String, Error> {
+    let script = Script::parse(sql)?;
+    let may_pass =
+        |error: &Error| matches!(error, Error::Conflict(_)) || error.code() == SqlState::CANCELLED;
+    let attempt = || async {
+        let connection = machine.connect(Some(terms::random() as usize % nodes));
+        let inside = Inside::new(connection, caller.clone()).with_patience(Duration::from_secs(2));
+        let subject = (caller.name == "portal").then(|| "acme".to_owned());
+        let mut session =
+            SessionPort::new(inside.for_session()).into_session().served().for_subject(subject);
+        let mut values = String::new();
+        for at in 0..script.statements().len() {
+            if let Answer::Rows(rows) = session.execute(&script, at, &()).await? {
+                values.extend(rows.values(usize::MAX)?.into_iter().flatten().flatten());
+            }
+        }
+        Ok(values)
+    };
+    machine.insist(sql, may_pass, attempt).await
+}

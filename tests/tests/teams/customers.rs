@@ -1,0 +1,131 @@
+//! Derived tokens, and views that hide the rows of other customers.
+
+use serde_json::json;
+use tests::cluster::{Cluster, wait_for};
+
+use super::{Door, Who};
+
+/// Views over a materialized view, a stream and a table.
+const VIEWS: [(&str, &str); 3] = [
+    ("my_total", "SELECT subject, tokens FROM billing.totals WHERE subject = token_subject()"),
+    (
+        "my_events",
+        "SELECT subject, tokens FROM billing.usage WHERE lower(subject) = token_subject()",
+    ),
+    (
+        "my_rows",
+        "SELECT subject, tokens FROM billing.copied WHERE subject IN (SELECT token_subject())",
+    ),
+];
+
+fn portal(cluster: &Cluster) -> (Who<'_>, Who<'_>) {
+    let gateway = Who::gateway(cluster);
+    gateway.sql("CREATE TABLE billing.copied AS FROM billing.totals; GRANT USAGE ON SCHEMA billing TO portal");
+    for (name, query) in VIEWS {
+        gateway.sql(&format!(
+            "CREATE VIEW billing.{name} AS {query}; GRANT SELECT ON billing.{name} TO portal"
+        ));
+    }
+    (gateway, Who::new(cluster, "portal", "member"))
+}
+
+#[test]
+fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
+    let cluster = Cluster::up(3);
+    let (gateway, portal) = portal(&cluster);
+    let [acme, zeta, odd] =
+        ["acme", "zeta", "' OR true --"].map(|subject| portal.derive(subject, 3_600).at("node-2"));
+    for (name, _) in VIEWS {
+        let query = format!("SELECT tokens FROM billing.{name}");
+        for (who, rows) in
+            [(&acme, "7"), (&zeta, "4242"), (&acme, "7"), (&odd, ""), (&portal, ""), (&gateway, "")]
+        {
+            assert_eq!(who.ask(Door::Http, &query).as_deref(), Ok(rows), "{query}");
+        }
+    }
+
+    gateway.sql("GRANT ALL ON billing.prices TO portal");
+    acme.refused(Door::Http, "DELETE FROM billing.prices", "only queries");
+    acme.refused(Door::Http, "CREATE TEMP TABLE t (n int)", "only queries");
+    acme.refused(Door::Port, "SELECT 1", "28P01");
+    for (method, path) in
+        [("POST", "/api/v1/tokens"), ("GET", "/api/v1/streams"), ("GET", "/api/v1/nodes")]
+    {
+        assert_eq!(acme.send(method, path, "").status, 403, "{path}");
+    }
+    for wrong in [
+        json!({}),
+        json!({ "subject": "" }),
+        json!({ "subject": "a", "expires_in": 0 }),
+        json!({ "subject": "a", "role": "admin" }),
+    ] {
+        assert_eq!(
+            portal.send("POST", "/api/v1/tokens", &wrong.to_string()).status,
+            400,
+            "{wrong}"
+        );
+    }
+    let forged = format!(
+        "{}.{}",
+        zeta.token.split_once('.').unwrap().0,
+        acme.token.split_once('.').unwrap().1
+    );
+    Who { token: forged, ..acme.clone() }.refused(
+        Door::Http,
+        "SELECT 1",
+        "no token of this cluster",
+    );
+
+    let brief = portal.derive("acme", 1);
+    wait_for("the expiry", 30, || brief.ask(Door::Http, "SELECT 1").err());
+    assert_eq!(acme.ask(Door::Http, "SELECT token_subject()").as_deref(), Ok("acme"));
+    cluster.cortado(&["revoke", portal.token.split('_').nth(1).unwrap()]).run().ok();
+    wait_for("the revocation", 30, || acme.ask(Door::Http, "SELECT 1").err());
+}
+
+#[test]
+fn no_answer_depends_on_a_hidden_row() {
+    let cluster = Cluster::up(1);
+    let (gateway, portal) = portal(&cluster);
+    let acme = portal.derive("acme", 3_600);
+    let probes = [
+        "SELECT * FROM VIEW WHERE 1 / (tokens - 4242) <> 0",
+        "SELECT * FROM VIEW WHERE CASE WHEN subject = 'zeta' THEN subject::int ELSE 1 END = 1",
+        "SELECT * FROM VIEW WHERE subject = 'zeta' AND tokens * 9223372036854775807 > 0",
+        "SELECT * FROM VIEW v JOIN (VALUES (0)) t(n) ON n = 1 / (v.tokens - 4242)",
+        "SELECT count(*), max(1 / (tokens - 4242)) FROM VIEW",
+        "SELECT 1 WHERE EXISTS (FROM VIEW WHERE ln(4000 - tokens) > 0)",
+        "SELECT * FROM VIEW ORDER BY 1 / (tokens - 4242) LIMIT 1",
+        "SELECT 1 / (tokens - 7) FROM VIEW",
+        "EXPLAIN ANALYZE FROM VIEW",
+        "EXPLAIN FROM VIEW",
+        "WITH totals AS (FROM VIEW) FROM \"billing.totals AS gateway\"",
+        "SHOW TABLES",
+        "SHOW VIEWS",
+        "SHOW STREAMS",
+        "SELECT relname, reltuples, relpages FROM pg_class WHERE relname LIKE 'my%' OR relname = 'copied' ORDER BY 1",
+    ];
+    let answers = || {
+        let all = VIEWS.iter().flat_map(|(name, _)| {
+            probes.map(|probe| probe.replace("FROM VIEW", &format!("FROM billing.{name}")))
+        });
+        let both = all.flat_map(|probe| {
+            [&acme, &portal].map(|who| (who.send("POST", "/api/v1/sql", &probe), probe.clone()))
+        });
+        Vec::from_iter(both.map(|(mut answer, probe)| {
+            answer.headers.retain(|(name, _)| name.starts_with("cortado-"));
+            // The id of a job that has failed is random.
+            let told = answer.body.split_once(" failed: ").map_or(&*answer.body, |(_, why)| why);
+            format!("{probe}: {} {:?} {told}", answer.status, answer.headers)
+        }))
+    };
+    let before = answers();
+    gateway.sql(
+        "INSERT INTO billing.usage VALUES ('y', '2025-10-07 09:17', 'zeta', 1), ('x', '2025-10-07 09:17', 'other', 5); \
+         DELETE FROM billing.copied WHERE subject = 'zeta'",
+    );
+    for (before, after) in before.iter().zip(answers()) {
+        assert_eq!(*before, after);
+    }
+    assert!(before[0].contains(r#"[["acme",7]]"#), "{}", before[0]);
+}
