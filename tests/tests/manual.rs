@@ -103,6 +103,11 @@ fn the_connecting_guide_runs_and_prints_what_it_shows() {
 }
 
 #[test]
+fn the_guide_for_teams_runs_and_prints_what_it_shows() {
+    run_guide(&read("docs/guides/teams.md"));
+}
+
+#[test]
 fn the_backup_guide_restores_a_lost_cluster() {
     run_guide(&read("docs/guides/backup.md"));
 }

@@ -328,10 +328,7 @@ impl Core {
             ClientRequest::Upload(_)
             | ClientRequest::Session
             | ClientRequest::Log { .. }
-            | ClientRequest::Chaos(_) => {
-                let message = "not a request for the core";
-                self.out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
-            }
+            | ClientRequest::Chaos(_) => self.out.reply(ticket, misdirected()),
             _ if self.streams.has_borrowed(&self.facts, &asked.caller, &asked.request) => {
                 self.read_borrowed(ticket, asked)
             }
@@ -362,4 +359,8 @@ impl Core {
         self.tick_expiry();
         self.keeping.tick(&self.facts, &mut self.out);
     }
+}
+
+fn misdirected() -> ClientResponse {
+    ClientResponse::error(ErrorKind::BadInput, "not a request for the core")
 }

@@ -19,7 +19,7 @@ use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
 
 use self::pins::why_gone;
-use self::system::searched;
+use self::wanted::searched;
 use crate::files::{Files, Seen};
 use crate::finder::Finder;
 use crate::pipes::Pipes;

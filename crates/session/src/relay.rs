@@ -26,6 +26,13 @@ use crate::script::Script;
 /// The length of all pieces of a message but the last.
 const PIECE_BYTES: u64 = Csv::MEMORY_BYTES;
 
+/// A session at a node.
+pub(crate) struct Relay {
+    pub(crate) channel: Box<dyn Channel>,
+    /// The last script that it has got.
+    pub(crate) script: Option<Script>,
+}
+
 /// A statement for the node.
 #[derive(Serialize, Deserialize)]
 pub struct Call {

@@ -20,11 +20,11 @@ use cortado_sdk::{Error, Reply};
 use tokio::time::Instant;
 
 use self::block::Block;
-use self::relayed::Relay;
 use crate::context::{Environment, StatementContext};
 use crate::files::Options;
 use crate::finder::{Finder, OwnFiles};
 use crate::listener::{Event, Listener};
+use crate::relay::Relay;
 use crate::remote::Remote;
 use crate::shared::{Shared, running};
 use crate::statements::execute;

@@ -32,10 +32,10 @@ use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
 
-use self::rights::Sight;
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
 use crate::remote::Remote;
+use crate::rights::Access;
 use crate::shared::{Listed, Reach};
 use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
@@ -88,6 +88,15 @@ pub(crate) struct Transaction {
     sight: Sight,
     /// See [`Transaction::veil`].
     is_veiled: bool,
+}
+
+/// What a statement knows of its rights.
+#[derive(Default)]
+struct Sight {
+    /// Those of the caller, or of the principal for whom it looks a name up.
+    access: Option<Access>,
+    /// Whether the transaction's list was confirmed after the statement began.
+    is_fresh: bool,
 }
 
 impl Transaction {

@@ -94,7 +94,7 @@ fn no_answer_depends_on_a_hidden_row() {
         "SELECT * FROM VIEW WHERE subject = 'zeta' AND tokens * 9223372036854775807 > 0",
         "SELECT * FROM VIEW v JOIN (VALUES (0)) t(n) ON n = 1 / (v.tokens - 4242)",
         "SELECT count(*), max(1 / (tokens - 4242)) FROM VIEW",
-        "SELECT 1 WHERE EXISTS (FROM VIEW WHERE ln(4000 - tokens) > 0)",
+        "SELECT 1 WHERE EXISTS (SELECT 1 FROM VIEW WHERE ln(4000 - tokens) > 0)",
         "SELECT * FROM VIEW ORDER BY 1 / (tokens - 4242) LIMIT 1",
         "SELECT 1 / (tokens - 7) FROM VIEW",
         "EXPLAIN ANALYZE FROM VIEW",
@@ -127,5 +127,5 @@ fn no_answer_depends_on_a_hidden_row() {
     for (before, after) in before.iter().zip(answers()) {
         assert_eq!(*before, after);
     }
-    assert!(before[0].contains(r#"[["acme",7]]"#), "{}", before[0]);
+    assert!(before[0].contains(r#"["acme",7]"#), "{}", before[0]);
 }

@@ -105,7 +105,8 @@ Example:
     Client {
         /// The client's name: what it submits belongs to this name
         name: String,
-        /// What it may do: client (its own jobs and streams), reader (look at everything), admin
+        /// What it may do: client (its own jobs and streams), reader (look at everything), admin,
+        /// member (what is granted to its name)
         #[arg(long)]
         role: Role,
         /// Folder for the profile
@@ -126,7 +127,7 @@ Example:
         /// The name of its holder: what it submits belongs to this name
         name: String,
         /// What it may do: client (its own jobs and streams), reader (look at everything), admin,
-        /// publisher (post events to the streams of --stream, and nothing else)
+        /// member (what is granted to its name), publisher (post events to the streams of --stream, and nothing else)
         #[arg(long)]
         role: Role,
         /// A stream to which a publisher may post, by the name that `cortado jobs` shows; may be

@@ -6,6 +6,7 @@ use cortado_engine::sql::{Context, Description};
 use cortado_sdk::{Error, Reply, blocking};
 
 use super::Planner;
+use super::wanted::searched;
 use crate::sources::Sources;
 use crate::system::{Contents, Inventory, Known, Layout, Packed, Sheet, Viewer, contents_of};
 use crate::work::{all_of, work_of};
@@ -113,17 +114,6 @@ pub(crate) async fn context_of(
         variables: all.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect(),
         objects: None,
     })
-}
-
-/// The schemas in which a statement finds names, unless that is `public` alone.
-pub(crate) async fn searched(
-    txn: &mut Transaction,
-    cx: StatementContext<'_>,
-) -> Result<Option<Vec<String>>, Error> {
-    let Some(path) = cx.search_path() else { return Ok(None) };
-    let access = txn.access().await?;
-    let schemas = access.searched(&path);
-    Ok((schemas != ["public"]).then(|| schemas.into_iter().map(str::to_owned).collect()))
 }
 
 /// What the session sees. All relations of a query show the same.

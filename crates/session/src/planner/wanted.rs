@@ -47,3 +47,14 @@ pub(super) async fn may_query_events(
         _ => Ok(true),
     }
 }
+
+/// The schemas in which a statement finds names, unless that is `public` alone.
+pub(crate) async fn searched(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+) -> Result<Option<Vec<String>>, Error> {
+    let Some(path) = cx.search_path() else { return Ok(None) };
+    let access = txn.access().await?;
+    let schemas = access.searched(&path);
+    Ok((schemas != ["public"]).then(|| schemas.into_iter().map(str::to_owned).collect()))
+}

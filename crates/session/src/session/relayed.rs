@@ -6,22 +6,14 @@
 use std::future::pending;
 
 use cortado_engine::sql::{Lifetime, Parameter, SqlState, Statement, Variables};
-use cortado_protocol::frame::Channel;
 use cortado_protocol::rights::Role;
 use cortado_sdk::{Error, Reply};
 
 use super::block::{Block, fingerprint};
 use super::{Call, Session};
-use crate::relay::{self, Outcome, Returned, Values};
+use crate::relay::{self, Outcome, Relay, Returned, Values};
 use crate::remote::catalog::unknown_outcome;
 use crate::{Answer, Event, Listener, Notices, Script};
-
-/// A session at a node.
-pub(super) struct Relay {
-    channel: Box<dyn Channel>,
-    /// The last script that it has got.
-    script: Option<Script>,
-}
 
 impl Session {
     /// Whether the next statement goes to a node at once.

@@ -20,15 +20,6 @@ use crate::rights::{Access, Principal, Rights, Standing, Target};
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
 const RIGHTS_BYTES: usize = 500 << 10;
 
-/// What a statement knows of its rights.
-#[derive(Default)]
-pub(super) struct Sight {
-    /// Those of the caller, or of the principal for whom it looks a name up.
-    access: Option<Access>,
-    /// Whether the transaction's list was confirmed after the statement began.
-    pub(super) is_fresh: bool,
-}
-
 /// The rights to which a statement returns.
 #[must_use]
 pub(crate) struct Outer(Access);
