@@ -5,6 +5,7 @@ import json
 import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from copy import copy
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -30,7 +31,8 @@ TRANSACTIONS: dict[str, Callable[[Transactions], None]] = {
     "tables": lambda both: both.tables(5_000),
     "aging": Transactions.aging,
 }
-MEASURES = ["rates", "beside", "million", *TRANSACTIONS, *(["against"] if "BENCH_AGAINST" in os.environ else [])]
+MEASURES = ["rates", "derived", "beside", "million", *TRANSACTIONS]
+MEASURES += ["against"] if "BENCH_AGAINST" in os.environ else []
 CLIENTS = 32
 CUSTOMERS = 1_000
 ROWS = 100_000
@@ -102,6 +104,26 @@ class Bench:
         [[tokens, calls]] = self.meter.totals("hourly")
         check("every event counts once", (tokens, 0 <= calls - posted <= CLIENTS * self.runs), (7 * calls, True))
         check("a row", self.meter.query("SELECT name, budget FROM accounts WHERE id = 4321"), [["customer-4321", 321]])
+
+    def derived(self) -> None:
+        """A customer's total by a derived token, by turns with the owner's own look-up."""
+        self.meter.query("CREATE SCHEMA billing; GRANT USAGE ON SCHEMA billing TO portal")
+        view = TOTAL_SQL.replace("$1", "token_subject()")
+        self.meter.query(f"CREATE VIEW billing.mine AS {view}; GRANT SELECT ON billing.mine TO portal")
+        portal = copy(self.meter)
+        portal.headers = {"Authorization": f"Bearer {portal.run('init', 'token', 'portal', '--role', 'member').strip()}"}
+        bodies = (json.dumps({"subject": f"customer-{n}"}).encode() for n in range(CUSTOMERS))
+        tokens = tuple(portal.request("tokens", body)["token"] for body in bodies)
+        mine = Request("sql", "SELECT * FROM billing.mine", 1, tokens)
+        portal.headers = {"Authorization": f"Bearer {tokens[0]}"}
+        check("a customer's total", portal.query(mine.body), [[7]])
+
+        def rate(request: Request) -> float:
+            return send(self.meter, request, CLIENTS, self.seconds).per_second
+
+        derived, own = in_turns(self.runs, partial(rate, mine), partial(rate, TOTAL))
+        print_table("a second", "derived tokens", "the owner", "cost")
+        print(f"| one customer's total | {derived:,.0f} | {own:,.0f} | {own / derived:.2f} |", flush=True)
 
     def against(self) -> None:
         """Single posts, by turns with the programs in BENCH_AGAINST."""

@@ -15,11 +15,12 @@ RUNS = itertools.count(1)
 
 @dataclass(frozen=True)
 class Request:
-    """In the body, `{key}` is a random number below `keys`, and `{id}` is new each time."""
+    """In the body, `{key}` is a random number below `keys`, and `{id}` is new each time. Each request shows one of the tokens."""
 
     path: str
     body: str
     keys: int
+    tokens: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -37,7 +38,7 @@ def send(meter: Meter, request: Request, clients: int, seconds: int) -> Load:
     options = ["-t1", f"-c{clients}", f"-d{seconds}", "--timeout=30", f"-s{SCRIPT}"]
     options += [f"-H{name}: {value}" for name, value in meter.headers.items()]
     url = f"http://{meter.address}/api/v1/{request.path}"
-    command = ["wrk", *options, url, "--", request.body, str(request.keys), str(next(RUNS))]
+    command = ["wrk", *options, url, "--", request.body, str(request.keys), str(next(RUNS)), *request.tokens]
     report = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     requests, micros, failed, p50, p99 = map(float, report.splitlines()[-1].split())
     check(f"failures of {request.path}", failed, 0)

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::job::ListedJob;
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
     StreamResponse, StreamStatus,
@@ -151,12 +152,19 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
 pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
-    let found = streams::find(cluster, name).await?.map(|listed| listed.job);
-    found.ok_or_else(|| {
-        Error::NotFound(format!(
-            "there is no stream '{name}'; CREATE STREAM or `cortado events start --stream {name}` makes it"
-        ))
-    })
+    if let Some(found) = streams::find(cluster, name).await? {
+        return Ok(found.job);
+    }
+    let all: Vec<ListedJob> =
+        if name.contains('.') { crate::job::list(cluster).await? } else { Vec::new() };
+    let advice =
+        match all.iter().find(|job| job.is_stream && job.plan == format!("{}:{name}", job.owner)) {
+            Some(job) => {
+                format!("this command calls the stream of '{}' --stream {}", job.owner, job.plan)
+            }
+            None => format!("CREATE STREAM or `cortado events start --stream {name}` makes it"),
+        };
+    Err(Error::NotFound(format!("there is no stream '{name}'; {advice}")))
 }
 
 /// Makes a stream, unless a stream with this name runs; returns its id, and whether it is new. Waits for the

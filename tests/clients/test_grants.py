@@ -3,13 +3,13 @@
 import contextlib
 import os
 import random
+import re
 import uuid
 
 import psycopg
 import pytest
-from conftest import first_host
 
-STEPS = 250
+STEPS = 400
 SEEDS = range(int(os.environ.get("GRANT_SEEDS", "6")))
 
 
@@ -25,9 +25,11 @@ class Generator:
         yield from (f"CREATE ROLE {role}" for role in self.roles)
         for schema, owner in zip(self.schemas, self.users[1:], strict=False):
             yield f"CREATE SCHEMA {schema} AUTHORIZATION {owner}"
-            yield f"GRANT USAGE ON SCHEMA {schema} TO {', '.join(self.users[1:3])}"
+            yield f"GRANT ALL ON SCHEMA {schema} TO {', '.join(self.users[1:3])}"
             yield f"CREATE TABLE {schema}.t0 (n bigint)"
             yield f"ALTER TABLE {schema}.t0 OWNER TO {owner}"
+            yield f"GRANT SELECT, INSERT ON {schema}.t0 TO {self.roles[0]}"
+        yield f"GRANT {self.roles[0]} TO {', '.join(self.users[1:3])}"
 
     def step(self):
         """The index of a user, and its statement."""
@@ -37,12 +39,13 @@ class Generator:
         relation, grantee = pick([table, table, view]), pick([user, user, user, role, role, "PUBLIC"])
         verb, to = pick([("GRANT", "TO"), ("GRANT", "TO"), ("REVOKE", "FROM")])
         privileges = pick(["SELECT", "SELECT", "INSERT", "UPDATE", "DELETE", "SELECT, UPDATE", "ALL"])
-        # PostgreSQL lets an owner revoke its own privileges, and only warns a grantee that grants.
+        # In PostgreSQL, an owner can lose its own privileges. So the last user owns nothing.
+        stranger = pick([role, "PUBLIC", self.users[3]])
         of_admin = [
-            f"{verb} {privileges} ON {relation} {to} {grantee if verb == 'GRANT' else pick([role, 'PUBLIC', self.users[3]])}",
-            f"{verb} SELECT ON ALL TABLES IN SCHEMA {schema} {to} {pick([role, self.users[3]])}",
-            f"{verb} USAGE ON SCHEMA {schema} {to} {pick([role, 'PUBLIC', self.users[3]])}",
-            f"{verb} CREATE ON SCHEMA {schema} {to} {pick(self.users[1:3]) if verb == 'GRANT' else role}",
+            f"{verb} {privileges} ON {relation} {to} {grantee if verb == 'GRANT' else stranger}",
+            f"{verb} SELECT ON ALL TABLES IN SCHEMA {schema} {to} {stranger}",
+            f"{verb} USAGE ON SCHEMA {schema} {to} {stranger}",
+            f"{verb} CREATE ON SCHEMA {schema} {to} {self.users[2 - self.schemas.index(schema)]}",
             f"{verb} {role} {to} {user}",
             f"{verb} {self.roles[0]} {to} {self.roles[1]}",
             f"ALTER TABLE {table} OWNER TO {pick(self.users[1:3])}",
@@ -56,7 +59,8 @@ class Generator:
             f"UPDATE {table} SET n = {pick([number, 'n + 1'])}",
             f"DELETE FROM {table}{pick(['', ' WHERE n > 50'])}",
             f"CREATE TABLE {table} (n bigint)",
-            f"CREATE VIEW {view} AS SELECT n FROM {table} WHERE n < {number}",
+            # PostgreSQL also creates a view that its owner can't read.
+            f"SELECT n FROM {table} LIMIT 0; CREATE VIEW {view} AS SELECT n FROM {table} WHERE n < {number}",
             pick([f"DROP TABLE {table}", f"DROP VIEW {view}", f"SELECT 1 FROM {table} LIMIT 0"]),
         ]
         if self.random.random() < 0.3:
@@ -68,7 +72,9 @@ def outcome(connection, statement):
     try:
         cursor = connection.execute(statement)
     except psycopg.Error as error:
-        return error.sqlstate
+        # A statement with two names may have several of these faults, and either server may name any.
+        has_two = "CREATE" in statement or statement.count(".") > 1
+        return "refused" if has_two and error.sqlstate in {"42501", "42P01", "42P07"} else error.sqlstate
     return cursor.statusmessage, cursor.description and cursor.fetchall()
 
 
@@ -81,8 +87,8 @@ def test_grants_work_as_in_postgresql(cluster, postgres, seed):
         def connect(url):
             return stack.enter_context(psycopg.connect(url, autocommit=True))
 
-        # The admin and the members are at different nodes.
-        ours = [connect(first_host(url) if at else url.replace(url.split("@")[1].split(",")[0] + ",", "")) for at, url in enumerate(urls)]
+        # The admin is at another node than the members.
+        ours = [connect(re.sub("@[^,]*,", "@", urls[0]))] + [connect(url) for url in urls[1:]]
         theirs = [connect(postgres) for _ in users]
         for connection, user in zip(theirs[1:], users[1:], strict=True):
             connection.execute(f"CREATE ROLE {user}; SET SESSION AUTHORIZATION {user}")

@@ -101,7 +101,7 @@ fn each_request_takes_its_role() {
         (&["init", "client", "a:b", "--role", "client", "--out", &other], "can't be a name"),
         (
             &["init", "client", "x", "--role", "root", "--out", &other],
-            "expected client, reader, admin or publisher",
+            "expected client, reader, admin, member or publisher",
         ),
         (&["revoke", "nothing"], "no token or its id"),
     ] {

@@ -1,16 +1,16 @@
 //! Restores a backup. All entries are stored under new ids before anything gets its name. The nodes drop what gets none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::backup::Heritage;
-use cortado_protocol::catalog::{Object, RIGHTS};
+use cortado_protocol::catalog::{Note, Object, RIGHTS, schema_of};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Edge, JobId, SlotSet, home_slot};
-use cortado_sdk::{Error, Requests, terms};
+use cortado_sdk::{Error, Requests, requests, terms};
 use cortado_session::{Session, follow_restore, restored_id};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
@@ -31,6 +31,13 @@ pub struct Restored {
     pub backup: Summary,
     /// The streams whose webhooks wait.
     pub paused: Vec<String>,
+}
+
+/// The schemas, roles and grants of a backup.
+struct Rights {
+    object: Object,
+    /// Those that a partial restore needs.
+    schemas: Option<BTreeSet<String>>,
 }
 
 /// Restores the backup with this id, or the newest one, into the cluster of an admin's session.
@@ -90,16 +97,36 @@ pub async fn restore(
         watcher.warn(&format!("{what} are left as they are, because the cluster has some"));
     }
 
+    let items = index.items();
+    let names = items.iter().flat_map(|item| item.views.iter().chain([&item.name]));
+    let is_partial =
+        index.is_partial || !(selection.only.is_empty() && selection.except.is_empty());
+    let schemas =
+        is_partial.then(|| names.filter_map(|name| schema_of(name)).map(str::to_owned).collect());
+    let rights = rights.map(|object| Rights { object, schemas });
     let ids = new_ids(session, &index).await?;
     index.files.retain(|file| ids.contains_key(&file.job));
     store(cluster, source, &index.files, &ids, watcher).await.map_err(in_vain)?;
     let paused = index.streams.iter().filter(|stream| stream.heritage.has_webhooks);
     let paused = paused.map(|stream| stream.spec.plan_name.clone()).collect();
     let restored = Restored { backup: index.summary(id), paused };
-    give_names(cluster, session, index, rights, ids).await.map(|()| restored).map_err(|error| {
+    give_names(cluster, session, index, rights, ids, watcher).await.map_err(|error| {
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
         if error.is_stale() { Error::conflict("a name was taken during the restore, or the cluster has not heard from it for too long") } else { error }
-    })
+    })?;
+    let (action, object, detail) = (
+        "RESTORE".to_owned(),
+        format!("backup {}", restored.backup.id),
+        some_of(&restored.backup.objects),
+    );
+    let note = Note { id: terms::random(), action, object, detail, ..Note::default() };
+    if in_force >= 25
+        && let Err(error) = requests::record(cluster, note).await
+    {
+        watcher
+            .warn(&format!("the backup is restored, but cortado_changes may lack that: {error}"));
+    }
+    Ok(restored)
 }
 
 fn in_vain(error: Error) -> Error {
@@ -189,8 +216,9 @@ async fn give_names(
     cluster: &dyn Requests,
     session: &mut Session,
     mut index: Index,
-    rights: Option<Object>,
+    rights: Option<Rights>,
     mut ids: BTreeMap<JobId, JobId>,
+    watcher: &dyn Watcher,
 ) -> Result<(), Error> {
     // The order of the ids tells which snapshot is the last one.
     let first = session.new_id().await?;
@@ -205,8 +233,9 @@ async fn give_names(
     }
     ids.extend(new_objects);
     // Before, so that no object is there without its schema. Afterwards, since another change drops the grants of what is not there yet.
-    if let Some(rights) = &rights {
-        session.import_rights(rights, &ids).await?;
+    if let Some(Rights { object, schemas }) = &rights {
+        let warnings = session.import_rights(object, &ids, schemas.as_ref()).await?;
+        warnings.iter().for_each(|warning| watcher.warn(warning));
     }
     session.import(index.objects).await?;
     let created_ms = index.created_ms.unsigned_abs();
@@ -220,7 +249,9 @@ async fn give_names(
             .await?;
     }
     match &rights {
-        Some(rights) => session.import_rights(rights, &ids).await,
+        Some(Rights { object, schemas }) => {
+            session.import_rights(object, &ids, schemas.as_ref()).await.map(drop)
+        }
         None => Ok(()),
     }
 }

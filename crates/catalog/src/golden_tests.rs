@@ -226,7 +226,16 @@ fn outboxes(golden: &mut Golden) {
     }
     let [author, action, object, detail] =
         ["ci", "DROP TABLE", "t", "DROP TABLE t"].map(str::to_owned);
-    all.push(Change::Note(Note { id: 1, author, unix_ms: 2, action, object, detail }.into()));
+    let note = Note { id: 1, author, unix_ms: 2, action, object, detail };
+    all.push(Change::Note(note.clone().into()));
+    let (notes, sharer) = (vec![Note { id: 3, ..note }], Some("ci".to_owned()));
+    let moving = Transaction {
+        notes,
+        moves_notes: Some(10),
+        sharer,
+        ..Commit { id: 13, snapshot: 10, ..Commit::default() }.into()
+    };
+    all.push(Change::Transact { transaction: moving.into(), client: None });
     let mut state = State::default();
     all.iter().for_each(|change| state.apply(change));
     golden.value("Change", &all);

@@ -9,6 +9,7 @@ use cortado_protocol::frame::Channel;
 use cortado_protocol::rights::Caller;
 use cortado_sdk::Error;
 use cortado_session::relay::{self, Call};
+use cortado_session::shares::Share;
 use cortado_session::{Options, Script, Session};
 
 use crate::answer::Refused;
@@ -17,7 +18,6 @@ use crate::sql::permits::{Account, RequestPermit};
 use crate::sql::port::{beyond_share, make_room, script_of, session_of};
 use crate::sql::request::LONG_BYTES;
 use crate::sql::running::note_end;
-use crate::sql::shares::Share;
 use crate::sql::threads;
 
 /// What an idle session counts for in the memory of its name.

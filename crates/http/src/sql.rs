@@ -18,7 +18,6 @@ pub(crate) mod port;
 pub(crate) mod request;
 pub(crate) mod running;
 mod scheduler;
-pub(crate) mod shares;
 pub(crate) mod statements;
 pub(crate) mod threads;
 

@@ -1,14 +1,13 @@
 //! The bytes of a connection. A message's length is checked before its body is read.
 
-use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
 use cortado_engine::sql::SqlState;
+use futures_util::future::poll_immediate;
 use pgwire::messages::response::ErrorResponse;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage, ProtocolVersion};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -50,7 +49,7 @@ async fn wait_for_client(
     client: impl Future<Output = io::Result<()>>,
 ) -> Result<(), Failure> {
     let mut client = pin!(client);
-    if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(client.as_mut().poll(cx))).await {
+    if let Some(outcome) = poll_immediate(client.as_mut()).await {
         return outcome.map_err(Failure::violation);
     }
     let paused = host.map(|host| host.pause(bytes)).transpose();

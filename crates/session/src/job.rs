@@ -27,6 +27,8 @@ pub(crate) struct Job {
     pub(crate) tables: Vec<TableFiles>,
     /// The owner of the table that gets an `INSERT`, or that of a veiled statement's jobs; otherwise empty.
     pub(crate) owner: String,
+    /// Whether its caller may not look at it.
+    pub(crate) is_veiled: bool,
 }
 
 impl Job {
@@ -45,7 +47,7 @@ impl Job {
 
     pub(crate) fn without_files(prepared: Prepared) -> Self {
         let (root, staging, owner) = Default::default();
-        Self { prepared, root, staging, tables: vec![TableFiles::none()], owner }
+        Self { prepared, root, staging, tables: vec![TableFiles::none()], owner, is_veiled: false }
     }
 
     /// Its specification, with at least so many slots.

@@ -48,6 +48,7 @@ mod runner;
 mod script;
 mod session;
 pub mod shared;
+pub mod shares;
 mod snapshot;
 mod sources;
 mod staging;

@@ -207,7 +207,7 @@ fn check_files(txn: &Transaction, cx: StatementContext<'_>) -> Result<(), Error>
     if cx.env.is_relayed {
         return Err(Error::coded(
             SqlState::UNSUPPORTED,
-            "this statement needs a grant or names something that is not yours, so a node runs it, and can't read the files of this machine; store them in a table of your own first, or use psql's \\copy",
+            "this statement needs a grant or creates in a schema, so a node runs it, and can't read the files of this machine; INSERT them into a table of your own first, or use psql's \\copy",
         ));
     }
     if caller.role == Role::Member {

@@ -138,7 +138,9 @@ impl Remote {
                 self.submit_write(job, new_load_id(version, false)).await?
             }
         });
-        listener.tell(Event::Submitted(spec.job));
+        if !job.is_veiled {
+            listener.tell(Event::Submitted(spec.job));
+        }
         if !job.prepared.plan.tables().is_empty() {
             let sent = self.port.upload(&spec, &job.root, listener).await;
             self.settle(job, sent, listener).await?;

@@ -211,6 +211,7 @@ impl Session {
             }
             _ => {}
         }
+        let answer = answer.map_err(|error| self.txn.censored(error));
         self.env.input = None;
         self.runner.planner().drop_downloads();
         self.txn.end_statement();

@@ -88,6 +88,8 @@ pub(crate) struct Transaction {
     sight: Sight,
     /// See [`Transaction::veil`].
     is_veiled: bool,
+    /// Whether the statement computes with rows that its caller may not read.
+    hides_rows: bool,
 }
 
 /// What a statement knows of its rights.
@@ -108,6 +110,7 @@ impl Transaction {
             subject: None,
             sight: Sight::default(),
             is_veiled: false,
+            hides_rows: false,
             member: None,
             joined: None,
             has_stages: false,
@@ -153,7 +156,7 @@ impl Transaction {
 
     /// From now on, a cancellation meets no commit of the statement.
     pub(crate) fn end_statement(&mut self) {
-        (self.joined, self.is_veiled) = (None, false);
+        (self.joined, self.is_veiled, self.hides_rows) = (None, false, false);
         self.remote.iter_mut().for_each(|remote| remote.catalog.has_sent = false);
     }
 

@@ -1,6 +1,5 @@
 //! Scratch files, to which tasks spill. They have no name, so they vanish when they are dropped, and in a crash.
 
-use std::collections::HashMap;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -10,8 +9,8 @@ use std::sync::{Arc, Mutex};
 
 use cortado_engine::{ScratchError, ScratchFile, mebi};
 use cortado_protocol::NodeId;
-use cortado_protocol::limits::exceeds_share;
 use cortado_session::lock;
+use cortado_session::shares::{Share, Shares};
 
 /// Bytes of a file from which on another thread closes it: the kernel frees its blocks during that call.
 const CLOSE_ASIDE_BYTES: u64 = 16 << 20;
@@ -23,12 +22,12 @@ pub struct ScratchSpace {
     /// Bytes that stay free: the log's reserve, and as much again for the batches of other jobs.
     kept: u64,
     /// Bytes in the files that exist, by the [accounts](cortado_core::task::Task::account) of their tasks.
-    used: Mutex<HashMap<u64, u64>>,
+    used: Arc<Shares>,
 }
 
 struct Unnamed {
     space: Arc<ScratchSpace>,
-    account: u64,
+    share: Mutex<Share>,
     /// `None` only while it is dropped.
     file: Option<File>,
     len: AtomicU64,
@@ -38,7 +37,7 @@ impl ScratchSpace {
     /// Scratch files in this folder, on a disk whose log keeps a reserve of so many bytes.
     #[must_use]
     pub fn new(node: NodeId, folder: PathBuf, reserve: u64) -> Arc<Self> {
-        Arc::new(Self { node, folder, kept: reserve.saturating_mul(2), used: Mutex::default() })
+        Arc::new(Self { node, folder, kept: reserve.saturating_mul(2), used: Arc::default() })
     }
 
     /// Makes an empty file, whose bytes count against the share of an account.
@@ -50,7 +49,7 @@ impl ScratchSpace {
             tempfile::tempfile_in(&self.folder).map_err(|error| self.failed("make", &error))?;
         Ok(Arc::new(Unnamed {
             space: Arc::clone(self),
-            account,
+            share: self.used.nothing(&account.to_string()).into(),
             file: Some(file),
             len: AtomicU64::new(0),
         }))
@@ -63,20 +62,19 @@ impl ScratchSpace {
         ))
     }
 
-    fn check_room(&self, account: u64, bytes: u64) -> Result<(), ScratchError> {
+    fn take_room(&self, share: &mut Share, bytes: u64) -> Result<(), ScratchError> {
         let disk = rustix::fs::statvfs(&self.folder)
             .map_err(|error| self.failed("write", &error.into()))?;
         let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-        let accounts = lock(&self.used);
-        let own = accounts.get(&account).unwrap_or(&0) + bytes;
-        if free
-            .checked_sub(self.kept.saturating_add(bytes))
-            .is_some_and(|left| !exceeds_share(own, left))
-        {
+        let mut used = 0;
+        let left = |all| {
+            used = all;
+            free.checked_sub(self.kept.saturating_add(bytes))
+        };
+        if share.grow(bytes, left) {
             return Ok(());
         }
-        let [used, free, kept] =
-            [accounts.values().sum(), free, self.kept].map(|bytes| mebi(bytes as usize));
+        let [used, free, kept] = [used, free, self.kept].map(|bytes| mebi(bytes as usize));
         Err(ScratchError(format!(
             "the job does not fit in memory, and the disk of {} is full: scratch files take {used}, {free} are free, \
              and {kept} must stay free (twice disk_reserve_mib), beside a quarter of what the job's owner takes; free \
@@ -95,11 +93,10 @@ impl Unnamed {
 impl ScratchFile for Unnamed {
     fn write(&self, at: u64, bytes: &[u8]) -> Result<(), ScratchError> {
         let len = bytes.len() as u64;
-        self.space.check_room(self.account, len)?;
+        self.space.take_room(&mut lock(&self.share), len)?;
         let written = self.file().and_then(|file| file.write_all_at(bytes, at));
         written.map_err(|error| self.space.failed("write", &error))?;
         self.len.fetch_add(len, Ordering::Relaxed);
-        *lock(&self.space.used).entry(self.account).or_default() += len;
         Ok(())
     }
 
@@ -116,10 +113,6 @@ impl ScratchFile for Unnamed {
 impl Drop for Unnamed {
     fn drop(&mut self) {
         let (file, len) = (self.file.take(), *self.len.get_mut());
-        let mut accounts = lock(&self.space.used);
-        let left = accounts.remove(&self.account).unwrap_or(0) - len;
-        accounts.extend((left > 0).then_some((self.account, left)));
-        drop(accounts);
         if len >= CLOSE_ASIDE_BYTES {
             // The event loop may drop a file. If the system refuses a thread, the file is closed here.
             let _ =

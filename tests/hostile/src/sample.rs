@@ -610,7 +610,7 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Access(AccessRequest::RevokeToken(3)),
         ClientRequest::Access(AccessRequest::AddWithScram(token(), SCRAM_KEYS)),
         ClientRequest::Access(AccessRequest::AddExpiring(
-            token(),
+            Token { role: Role::Member, ..token() },
             vec!["usage".to_owned()],
             Some(SCRAM_KEYS),
             9,

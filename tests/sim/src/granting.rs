@@ -1,12 +1,13 @@
 //! An owner grants and revokes under the faults of a seed. After each change, a member asks at any node.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::{Error, terms};
 use cortado_session::inside::Inside;
-use cortado_session::{Answer, Script};
+use cortado_session::{Answer, Options, OwnFiles, Script, Session, Shared};
 
 use crate::hosted::{Hosted, Machine, Message, Returned, SessionPort, Witness};
 
@@ -33,8 +34,9 @@ impl Witness for Unwatched {
 /// The client that does all of this in a cluster of so many nodes.
 pub(crate) fn granter(nodes: usize) -> Hosted {
     let program = async move |machine: Machine| {
+        let caches = Vec::from_iter((0..nodes).map(|_| Arc::default()));
         let run = async |name: &str, role, sql: &str| {
-            run(&machine, nodes, Caller::new(name, role), sql).await
+            run(&machine, &caches, Caller::new(name, role), sql).await
         };
         let change = async |name, role, sql: &str| {
             run(name, role, sql).await.map_err(|error| format!("{sql}: {error}"))
@@ -64,6 +66,18 @@ pub(crate) fn granter(nodes: usize) -> Hosted {
                 }
             }
         }
+        change("gateway", Role::Client, "REVOKE UPDATE ON billing.totals FROM finance").await?;
+        for _ in 0..3 {
+            let outcome = run(
+                "finance",
+                Role::Member,
+                "UPDATE billing.totals SET n = 0 WHERE subject = 'acme'",
+            )
+            .await;
+            if !matches!(outcome, Err(Error::Forbidden(_))) {
+                return Err(format!("after REVOKE, a change has given {outcome:?}"));
+            }
+        }
         let recorded =
             "SELECT count(*) >= 3 FROM cortado_changes WHERE action = 'REVOKE' AND who = 'gateway'";
         match &*change("boss", Role::Admin, recorded).await? {
@@ -75,16 +89,28 @@ pub(crate) fn granter(nodes: usize) -> Hosted {
 }
 
 /// Runs a script in the session of a node until one answers. Returns the values of its rows.
-async fn run(machine: &Machine, nodes: usize, caller: Caller, sql: &str) -> Result<String, Error> {
+async fn run(
+    machine: &Machine,
+    caches: &[Arc<Shared>],
+    caller: Caller,
+    sql: &str,
+) -> Result<String, Error> {
     let script = Script::parse(sql)?;
     let may_pass =
         |error: &Error| matches!(error, Error::Conflict(_)) || error.code() == SqlState::CANCELLED;
     let attempt = || async {
-        let connection = machine.connect(Some(terms::random() as usize % nodes));
+        let seat = terms::random() as usize % caches.len();
+        let connection = machine.connect(Some(seat));
         let inside = Inside::new(connection, caller.clone()).with_patience(Duration::from_secs(2));
         let subject = (caller.name == "portal").then(|| "acme".to_owned());
-        let mut session =
-            SessionPort::new(inside.for_session()).into_session().served().for_subject(subject);
+        let mut session = Session::new(
+            Arc::new(SessionPort::new(inside.for_session())),
+            Arc::new(OwnFiles),
+            Arc::clone(&caches[seat]),
+            Options::default(),
+        )
+        .served()
+        .for_subject(subject);
         let mut values = String::new();
         for at in 0..script.statements().len() {
             if let Answer::Rows(rows) = session.execute(&script, at, &()).await? {

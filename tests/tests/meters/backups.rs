@@ -238,7 +238,7 @@ fn a_backup_writes_what_is_new_and_damage_is_named() {
         .chain(first.first())
         .for_each(|file| fs::remove_file(file).unwrap());
     assert_eq!(target.create(&meter)["written_bytes"], lacking);
-    meter.csv("CREATE OR REPLACE TABLE t AS SELECT 2 AS n");
+    meter.csv("TRUNCATE t; INSERT INTO t VALUES (2)");
     target.create(&meter);
     let [new] = &Vec::from_iter(&target.files("data") - &first)[..] else {
         panic!("one part is new")

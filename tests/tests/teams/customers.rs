@@ -129,3 +129,46 @@ fn no_answer_depends_on_a_hidden_row() {
     }
     assert!(before[0].contains(r#"["acme",7]"#), "{}", before[0]);
 }
+
+#[test]
+fn neither_an_error_nor_a_snapshot_shows_a_hidden_row() {
+    let cluster = Cluster::up(1);
+    let (gateway, portal) = portal(&cluster);
+    let (acme, boss) = (portal.derive("acme", 3_600), Who::new(&cluster, "boss", "admin"));
+    gateway.sql(
+        "CREATE VIEW billing.rates AS SELECT r.* FROM (SELECT subject, sum(tokens) / sum(tokens - 4242) AS rate FROM billing.copied GROUP BY 1) r \
+           JOIN billing.prices p USING (subject) WHERE p.cents = length(token_subject()) / 2; \
+         GRANT SELECT ON billing.rates TO portal; GRANT UPDATE ON billing.prices TO portal",
+    );
+    for (who, statement, told) in [
+        (
+            &acme,
+            "SELECT * FROM billing.rates WHERE subject = 'zeta' OR rate > 0",
+            "divided by zero; only a caller",
+        ),
+        (&portal, "UPDATE billing.prices SET subject = NULL", "has no value; only a caller"),
+        (&portal, "UPDATE billing.prices SET subject = 'x'", "the same key; only a caller"),
+    ] {
+        who.refused(Door::Http, statement, told);
+    }
+
+    gateway.sql("CREATE VIEW billing.later AS FROM billing.copied; CREATE TABLE billing.replaced AS FROM billing.copied");
+    gateway.sql("CREATE SNAPSHOT early");
+    gateway.sql("DROP TABLE billing.replaced; GRANT SELECT ON SNAPSHOT early TO portal");
+    for name in ["billing.later", "billing.replaced"] {
+        gateway.sql(&format!("CREATE OR REPLACE VIEW {name} AS FROM billing.my_rows; GRANT SELECT ON {name} TO portal"));
+        acme.refused(
+            Door::Http,
+            &format!("FROM {name} AT (SNAPSHOT => 'gateway:early')"),
+            "permission denied",
+        );
+    }
+
+    let eve = Who::new(&cluster, "eve", "client");
+    gateway.sql("GRANT USAGE ON SCHEMA billing TO eve; GRANT SELECT ON billing.copied TO eve");
+    eve.sql("CREATE VIEW peek AS FROM billing.copied");
+    gateway.sql("REVOKE SELECT ON billing.copied FROM eve");
+    boss.sql("CREATE SNAPSHOT whole");
+    boss.sql(r#"CREATE VIEW billing.report AS FROM "eve:peek" AT (SNAPSHOT => 'whole'); GRANT SELECT ON billing.report TO eve"#);
+    eve.refused(Door::Port, "FROM billing.report", "42501");
+}

@@ -16,7 +16,7 @@ const CALLERS: [(char, &str, &str); 6] = [
 ];
 
 /// A statement, its rows if it has some, and who may send it.
-const STATEMENTS: [(&str, Option<&str>, &str); 20] = [
+const STATEMENTS: [(&str, Option<&str>, &str); 22] = [
     ("SELECT sum(cents) FROM billing.prices", Some("5"), "oarCM"),
     ("SELECT sum(tokens) FROM billing.usage", Some("4249"), "oaCM"),
     ("SELECT tokens FROM billing.totals WHERE subject = 'acme'", Some("7"), "oarCM"),
@@ -26,6 +26,12 @@ const STATEMENTS: [(&str, Option<&str>, &str); 20] = [
     ("SELECT n FROM \"gateway:shared\"", Some("1"), "oarCM"),
     ("SELECT n FROM \"gateway:secret\"", Some("2"), "oar"),
     ("SELECT n FROM billing.private", Some("3"), "oar"),
+    (
+        "SELECT count(*) FROM hop(billing.usage, time, INTERVAL '1 hour', INTERVAL '2 hours')",
+        Some("4"),
+        "oaCM",
+    ),
+    ("BEGIN; SELECT n FROM \"gateway:shared\" FOR UPDATE; COMMIT", None, "oa"),
     ("DESCRIBE billing.private", None, "oar"),
     ("INSERT INTO billing.prices VALUES ('new', 0) ON CONFLICT DO NOTHING", None, "oaCM"),
     ("UPDATE billing.prices SET cents = 0 WHERE subject = 'new'", None, "oaCM"),
@@ -233,5 +239,34 @@ fn a_transaction_of_the_command_moves_to_a_node_as_a_whole() {
         Door::Command,
         "FROM billing.prices, 'prices.csv'",
         "can't read the files of this machine",
+    );
+}
+
+#[test]
+fn the_schema_before_a_column_chooses_among_tables_of_one_name() {
+    let cluster = Cluster::up(1);
+    let ann = Who::new(&cluster, "ann", "client");
+    ann.sql(
+        "CREATE SCHEMA a; CREATE SCHEMA b; CREATE TABLE a.t (id int); CREATE TABLE b.t (id int); CREATE TABLE t (id int); \
+         INSERT INTO a.t VALUES (1), (2), (3); INSERT INTO b.t VALUES (1); INSERT INTO t VALUES (2)",
+    );
+    for (statement, rows) in [
+        ("SELECT a.t.id, b.t.* FROM a.t JOIN b.t ON a.t.id > b.t.id ORDER BY 1", "2,1 3,1"),
+        ("SELECT id FROM a.t WHERE EXISTS (SELECT 1 FROM t WHERE t.id = cortado.a.t.id)", "2"),
+        ("SELECT count(*) FROM t WHERE EXISTS (SELECT 1 FROM b.t WHERE b.t.id = public.t.id)", "0"),
+        ("SET search_path = b; SELECT b.t.id FROM t", "1"),
+        (
+            "DELETE FROM a.t WHERE EXISTS (SELECT 1 FROM b.t WHERE b.t.id = a.t.id) RETURNING a.t.id",
+            "1",
+        ),
+        ("DELETE FROM a.t WHERE EXISTS (SELECT 1 FROM t WHERE t.id = a.t.id) RETURNING id", "2"),
+    ] {
+        assert_eq!(ann.sql(statement), rows, "{statement}");
+    }
+    ann.refused(Door::Port, "SELECT a.t.id FROM b.t", "42P01");
+    ann.refused(
+        Door::Port,
+        "SET search_path = b; DELETE FROM a.t WHERE EXISTS (SELECT 1 FROM t WHERE t.id = a.t.id)",
+        "42702",
     );
 }

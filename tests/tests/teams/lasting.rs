@@ -45,6 +45,16 @@ fn a_restored_cluster_has_the_schemas_the_roles_the_grants_and_their_record() {
     );
     assert_eq!(dashboard.sql("SELECT count(*) FROM billing.totals"), "2");
     dashboard.refused(Door::Port, "FROM billing.prices", "42501");
+
+    boss.sql("DROP STREAM billing.usage CASCADE");
+    boss.sql(
+        "DROP SCHEMA billing CASCADE; DROP ROLE analysts; CREATE SCHEMA billing AUTHORIZATION eve",
+    );
+    other
+        .cortado(&["backup", "restore", &target, "--only", "billing.prices"])
+        .run()
+        .exits(0, &["belongs to 'eve' now"]);
+    assert_eq!(boss.sql("SELECT count(*) FROM pg_auth_members"), "0");
 }
 
 #[test]
@@ -56,7 +66,10 @@ fn a_meter_of_one_client_moves_into_a_schema_and_goes_on_counting() {
         gateway.sql(&statement.replace("billing.", ""));
     }
     gateway.sql("GRANT SELECT ON bills, totals TO dashboard; CREATE SCHEMA billing; GRANT USAGE ON SCHEMA billing TO dashboard");
-    for moved in ["STREAM usage", "MATERIALIZED VIEW totals", "TABLE prices", "VIEW bills"] {
+    gateway.sql("CREATE MATERIALIZED VIEW cost AS SELECT sum(tokens * cents) AS cents FROM usage JOIN prices USING (subject)");
+    let notices = gateway.connect().unwrap().query("ALTER TABLE prices SET SCHEMA billing").notices;
+    assert!(notices.concat().contains("'cost' keeps its copy of 'prices'"), "{notices:?}");
+    for moved in ["STREAM usage", "MATERIALIZED VIEW totals", "VIEW bills"] {
         gateway.ask(Door::Command, &format!("ALTER {moved} SET SCHEMA billing")).unwrap();
     }
     let event = r#"{"id": "b", "time": "2025-10-07T09:17:00Z", "subject": "acme", "tokens": 1}"#;
@@ -88,4 +101,31 @@ fn no_change_is_lost_when_the_notes_move_into_their_table() {
     open.query("BEGIN; DROP ROLE r1; ROLLBACK");
     assert_eq!(boss.sql("SELECT count(*) FROM cortado_changes WHERE action = 'DROP ROLE'"), "0");
     boss.refused(Door::Port, "DELETE FROM cortado_changes", "cortado_changes");
+}
+
+#[test]
+fn a_stream_that_is_given_away_takes_no_table_of_its_new_owner() {
+    let cluster = Cluster::up(1);
+    let [boss, old, new] = [("boss", "admin"), ("old", "client"), ("new", "client")]
+        .map(|(name, role)| Who::new(&cluster, name, role));
+    boss.sql("CREATE SCHEMA billing; GRANT ALL ON SCHEMA billing TO PUBLIC");
+    old.sql(super::METER[1]);
+    old.sql("CREATE TABLE rate AS SELECT 2 AS cents");
+    new.sql("CREATE TABLE rate AS SELECT 100 AS cents");
+    old.sql("CREATE MATERIALIZED VIEW billing.cost AS SELECT sum(tokens * cents) AS n FROM billing.usage JOIN rate ON tokens > -cents");
+    boss.sql("ALTER STREAM billing.usage OWNER TO new");
+    for statement in ["DROP MATERIALIZED VIEW billing.cost", "DROP STREAM billing.usage CASCADE"] {
+        super::DOORS.into_iter().for_each(|door| old.refused(door, statement, "must be owner"));
+    }
+    new.refused(
+        Door::Port,
+        "REFRESH MATERIALIZED VIEW billing.cost",
+        "joins the table 'rate' of 'old'",
+    );
+    let notices = new.connect().unwrap().query("CREATE SNAPSHOT october").notices;
+    assert!(notices.concat().contains("lacks the stream 'billing.usage'"), "{notices:?}");
+    cluster
+        .cortado(&["events", "status", "--stream", "billing.usage"])
+        .run()
+        .exits(3, &["--stream old:billing.usage"]);
 }

@@ -58,6 +58,9 @@ fn state_files_have_their_released_bytes() {
     let publisher =
         Token { id: 4, hash: [4; 32], name: "app".to_owned(), role: Role::Publisher, made_ms: 5 };
     expiring.add_publisher(publisher, vec!["usage".to_owned()]).unwrap();
+    let member =
+        Token { id: 5, hash: [5; 32], name: "portal".to_owned(), role: Role::Member, made_ms: 6 };
+    expiring.add(member).unwrap();
     expiring.expire_at(3, 9);
     expiring.expire_at(4, 9);
     for (name, access) in [

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 
 use cortado_engine::sql::SqlState;
 use cortado_sdk::Error;
+use cortado_session::shares::{Share, Shares};
 use cortado_session::{FileCharge, lock};
 
-use super::shares::{Share, Shares};
 use crate::datasets::store::Datasets;
 
 /// The temporary files of all statements.

@@ -1,6 +1,6 @@
 //! Limits the requests with SQL that run at the same time. Each begins in the fast queue, and enters the slow one before it
 //! changes something or waits for a job. So slow statements keep no look-up waiting. A request that waits for its client has no
-//! permit, but [a share](super::shares) of the memory.
+//! permit, but [a share](cortado_session::shares) of the memory.
 //!
 //! A request that waits for the permit of an upload has none of the slow queue, since the upload before it may need that.
 
@@ -12,10 +12,10 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use cortado_session::Allowance;
 use cortado_session::lock;
+use cortado_session::shares::{Share, Shares};
 use futures_util::future::{OptionFuture, poll_immediate};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::shares::{Share, Shares};
 use crate::answer::Refused;
 
 /// Fast requests. Each may have a thread, and takes a place for requests to the cluster.

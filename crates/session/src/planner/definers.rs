@@ -54,7 +54,7 @@ pub(super) async fn add_query(
         let hides = query.is_barrier || sources.hides(key);
         if hides {
             txn.check_trusted()?;
-            txn.veil();
+            txn.hide_rows();
         }
         let mut own = BTreeMap::new();
         for source in query.sources.values_mut().filter(|source| !shows_session(source)) {

@@ -51,9 +51,23 @@ pub(super) async fn add_member(
         true => None,
         false => Some(present(txn, &member).await?.ok_or_else(denied)?),
     };
-    let target = present.as_ref().map_or(listed.target(), Relation::target);
+    let own =
+        Target { kind: member.kind, id: member.id, name: &member.name, keeper: &member.owner };
+    let target = match &present {
+        Some(present) => present.target(),
+        // The view of another owner does not run with the rights of the snapshot's.
+        None if member.query.is_some() && member.owner != listed.owner => own,
+        None => listed.target(),
+    };
     if !is_whole {
         wanted.check(txn, target).await?;
+        // The grant is for the rows that its present definition shows.
+        if member.query.is_some() && !access.owns(target) {
+            return Err(Error::forbidden(format!(
+                "permission denied for view {} in the snapshot {}: its owner can grant a view that reads the snapshot",
+                at.name, listed.name
+            )));
+        }
     }
     // The events of a stream are no more open in a snapshot than now.
     let stream = Target { kind: Kind::Stream, id: member.id, ..target };
@@ -88,7 +102,9 @@ async fn present(txn: &mut Transaction, member: &Member) -> Result<Option<Relati
         Some(object) => Some(Relation::Object(object.clone())),
         None => txn.relation(member.full_name()).await?,
     };
-    Ok(found.filter(|found| found.target().keeper == member.owner))
+    Ok(found.filter(|found| {
+        (found.target().keeper, found.target().kind) == (&member.owner, member.kind)
+    }))
 }
 
 pub(crate) fn no_such_snapshot(name: &str) -> Error {

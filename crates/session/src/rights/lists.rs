@@ -177,6 +177,18 @@ impl Rights {
         serde_json::json!(self).to_string()
     }
 
+    /// Keeps only some schemas, the lists of the relations with some ids, and the roles that these name.
+    pub(crate) fn narrow(&mut self, schemas: &BTreeSet<String>, ids: &BTreeMap<JobId, JobId>) {
+        self.schemas.retain(|name, _| schemas.contains(name));
+        let id_of = |key: &str| key.split(':').next()?.parse().ok();
+        self.relations.retain(|key, _| id_of(key).is_some_and(|id| ids.contains_key(&id)));
+        let is_named = |role: &String| {
+            self.names_of(role).iter().any(|name| self.acls().any(|acl| acl.names(name)))
+        };
+        let needed = BTreeSet::from_iter(self.roles.keys().filter(|role| is_named(role)).cloned());
+        self.roles.retain(|role, _| needed.contains(role));
+    }
+
     /// Adds the schemas and the roles of a backup that it lacks, and the lists of the relations that get these new ids.
     pub(crate) fn restore(&mut self, backup: &Self, ids: &BTreeMap<JobId, JobId>) {
         for (name, acl) in &backup.schemas {

@@ -13,7 +13,8 @@ pub(crate) async fn run_job(
 ) -> Result<Done, Error> {
     run.txn.enter_slow_queue().await?;
     let files = job.prepared.plan.tables().len();
-    if run.txn.is_veiled() && job.owner.is_empty() {
+    job.is_veiled = run.txn.is_veiled();
+    if job.is_veiled && job.owner.is_empty() {
         job.owner = run.txn.veiled_owner();
     }
     let read = job.prepared.plan.wanted_blocks();

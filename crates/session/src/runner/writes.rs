@@ -2,7 +2,7 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Choice, Declared, Misfit, Origin, SqlState, StoredColumn, StoredTable, Work,
+    Choice, Declared, Misfit, Origin, Privileges, SqlState, StoredColumn, StoredTable, Work,
 };
 use cortado_protocol::catalog::{CatalogRequest, Fate};
 use cortado_protocol::part::PartId;
@@ -15,9 +15,10 @@ use super::{OwnLoad, Runner};
 use crate::job::Job;
 use crate::listener::Unresumable;
 use crate::rejects::check_accepted;
+use crate::rights::Target;
 use crate::tables::{Step, Table};
 use crate::work::PLAN;
-use crate::{Run, StatementContext, Transaction};
+use crate::{Kind, Run, StatementContext, Transaction};
 
 impl Run<'_> {
     /// The id of the statement's new rows.
@@ -36,6 +37,12 @@ impl Run<'_> {
     ) -> Result<Written, Error> {
         if self.txn.principal().caller.may_with(Right::Change, &table.owner).is_err() {
             self.txn.veil();
+            let target =
+                Target { kind: Kind::Table, id: table.id, name: &table.name, keeper: &table.owner };
+            let may_read = self.txn.access().await?.privileges(target).contains(Privileges::SELECT);
+            if !may_read && !matches!(write.origin, Origin::New(_)) {
+                self.txn.hide_rows();
+            }
         }
         let first = match write.origin {
             // No id stands for the rows of several changes.

@@ -230,7 +230,8 @@ impl Session {
         })
     }
 
-    /// Adds the schemas and the roles of a backup's object with the rights, and the grants of what gets these new ids.
+    /// Adds the schemas and the roles of a backup's object with the rights, and the grants of what gets these new ids. With `only`
+    /// some schemas, it adds only the roles that are needed. Returns warnings.
     ///
     /// # Errors
     /// Like [`Session::execute`].
@@ -238,11 +239,32 @@ impl Session {
         &'a mut self,
         rights: &'a Object,
         ids: &'a BTreeMap<JobId, JobId>,
-    ) -> Reply<'a, ()> {
+        only: Option<&'a BTreeSet<String>>,
+    ) -> Reply<'a, Vec<String>> {
         Box::pin(async move {
-            let backup: Rights = definition_of(rights)?;
-            let restored = |rights: &mut Rights| rights.restore(&backup, ids);
-            self.txn.sibling().commit_rights(restored).await
+            let (mut backup, mut txn): (Rights, _) = (definition_of(rights)?, self.txn.sibling());
+            only.into_iter().for_each(|schemas| backup.narrow(schemas, ids));
+            txn.begin_statement();
+            let (present, mut warnings) = (txn.access().await?.rights, Vec::new());
+            for (name, acl) in &backup.schemas {
+                let other = present.schemas.get(name).filter(|own| own.owner != acl.owner);
+                warnings.extend(other.and_then(|own| own.owner.as_ref()).map(|owner| {
+                    format!("the schema '{name}' belongs to '{owner}' now, who can drop what is restored in it; see ALTER SCHEMA … OWNER TO")
+                }));
+            }
+            if let Some(schemas) = only {
+                let lacking = schemas.iter().filter(|name| !present.schemas.contains_key(*name));
+                backup.narrow(&lacking.cloned().collect(), ids);
+            }
+            for (role, members) in
+                backup.roles.iter().filter(|(role, _)| !present.roles.contains_key(*role))
+            {
+                let members = Vec::from_iter(members.iter().map(String::as_str)).join(", ");
+                warnings.extend(only.map(|_| {
+                    format!("the role '{role}' is restored, too, with its members: {members}")
+                }));
+            }
+            txn.commit_rights(|rights| rights.restore(&backup, ids)).await.map(|()| warnings)
         })
     }
 

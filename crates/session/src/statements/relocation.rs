@@ -81,6 +81,7 @@ async fn set_schema(
                 run.txn.catalog().await?.put(view);
             }
             follow(run.txn, object, &moved).await?;
+            warn_of_joins(run, access, object, &new).await?;
         }
         Relation::Stream(stream) => {
             run.cx.check_outside_of_transactions()?;
@@ -121,6 +122,9 @@ async fn give_away(
     if let Some(old) = old {
         let moved = Object { id: new, owner: owner.to_owned(), changed: 0, ..old.clone() };
         replace(run, old, &moved).await?;
+        if access.rights.schema_of(&old.name).is_none() {
+            warn_of_joins(run, access, old, &moved.full_name()).await?;
+        }
         rights.take(target);
         *rights.acl_mut((&moved).into()) = acl;
     } else {
@@ -158,6 +162,32 @@ async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Er
         run.txn.catalog().await?.put(Object { content, ..new.clone() });
     }
     follow(run.txn, old, new).await
+}
+
+/// Names the materialized views that join a table, since their queries do not follow it.
+async fn warn_of_joins(
+    run: &mut Run<'_>,
+    access: &Access,
+    table: &Object,
+    new: &str,
+) -> Result<(), Error> {
+    if table.kind != ObjectKind::Table || run.txn.port().is_none() {
+        return Ok(());
+    }
+    let (port, directory) = run.txn.streams().await?;
+    for view in directory.views() {
+        let may_name =
+            view.target().keeper == table.owner || access.rights.schema_of(&table.name).is_some();
+        let joined =
+            view.open(&*port).await?.map(|open| open.view.joined_tables()).unwrap_or_default();
+        if joined.iter().any(|name| *name == table.full_name() || may_name && *name == table.name) {
+            run.cx.warn(&format!(
+                "the materialized view '{}' keeps its copy of '{}'; before its next REFRESH, use CREATE OR REPLACE to let it join '{new}'",
+                view.target().name, table.name
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that nothing of its owner, or of its schema, has the name of an object.

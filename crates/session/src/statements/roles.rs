@@ -91,6 +91,6 @@ async fn drop_role(run: &mut Run<'_>, rights: &mut Rights, name: &str) -> Result
 fn no_such_role(name: &str) -> Error {
     Error::coded(
         SqlState::UNDEFINED_OBJECT,
-        format!("there is no role '{name}'; CREATE ROLE {name} makes it"),
+        format!("there is no role '{name}'; pg_roles lists those that CREATE ROLE has made"),
     )
 }

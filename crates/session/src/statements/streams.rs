@@ -79,6 +79,14 @@ pub(super) async fn create_stream(
                 requests::delete(&*port, job, false).await?;
                 return Err(taken());
             }
+            // That has begun a new transaction, and the schema may be gone in it.
+            Ok(Started::New(job))
+                if let Some(schema) = schema_of(name)
+                    && let Err(gone) = run.txn.access().await?.schema(schema) =>
+            {
+                requests::delete(&*port, job, false).await?;
+                return Err(gone);
+            }
             Ok(Started::New(_) | Started::Running(_)) => {
                 return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });
             }

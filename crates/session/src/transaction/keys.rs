@@ -48,10 +48,13 @@ impl Transaction {
         let (Some(catalog), Some(remote)) = (&self.catalog, &mut self.remote) else {
             return Ok(None);
         };
-        let may_change = |table| {
-            !(access.privileges(table) & (Privileges::UPDATE | Privileges::DELETE)).is_empty()
-        };
-        locks.retain(|id, _| catalog.object(*id).map(Target::from).is_some_and(may_change));
+        locks.retain(|id, _| catalog.object(*id).is_some());
+        let mut tables = locks.keys().filter_map(|id| catalog.object(*id)).map(Target::from);
+        if tables.any(|table| {
+            (access.privileges(table) & (Privileges::UPDATE | Privileges::DELETE)).is_empty()
+        }) {
+            return Err(access.denied("a table that the query locks", Privileges::UPDATE));
+        }
         if locks.is_empty() || !remote.catalog.has_outboxes {
             return Ok(None);
         }

@@ -259,7 +259,7 @@ impl Transaction {
             && !self.access().await?.rights.schemas.contains_key(schema)
         {
             return Ok(format!(
-                "{name} is no {kind}; write files in quotes: '{name}'. There is no schema '{schema}'"
+                "there is no schema '{schema}', so {name} is no {kind}; write files in quotes: '{name}'"
             ));
         }
         if kind == Kind::Table

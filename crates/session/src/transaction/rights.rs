@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{HIDDEN, Privileges, SqlState};
+use cortado_engine::sql::{Diagnostic, HIDDEN, Privileges, SqlState};
 use cortado_protocol::catalog::{Content, Keys, Object, RIGHTS, schema_of};
 use cortado_protocol::content_hash;
 use cortado_protocol::limits::{NAME_BYTES, exceeds_share};
@@ -144,6 +144,39 @@ impl Transaction {
     /// The statement reads or changes what its caller may not look at directly. So nobody gets its plan, its counts or its receipt.
     pub(crate) const fn veil(&mut self) {
         self.is_veiled = true;
+    }
+
+    /// The same, and it computes with rows that its caller may not read.
+    pub(crate) const fn hide_rows(&mut self) {
+        (self.is_veiled, self.hides_rows) = (true, true);
+    }
+
+    /// The error of the statement, without what it may quote of such rows.
+    pub(crate) fn censored(&self, error: Error) -> Error {
+        let code = error.code();
+        let has_values = ["21", "22", "23", "54", "58000"]
+            .iter()
+            .any(|start| code.to_string().starts_with(start));
+        let censor = |why: Diagnostic| {
+            let cause = match (code, why.message.split_once(" for a row with ")) {
+                (SqlState::NOT_NULL | SqlState::CHECK | SqlState::LIMIT, Some((cause, _))) => cause,
+                (SqlState::LIMIT, None) => return why,
+                (SqlState::UNIQUE, _) => "two rows would have the same key",
+                (SqlState::DIVISION_BY_ZERO, _) => "a value is divided by zero",
+                (SqlState::CARDINALITY, _) => "there are several rows where only one may be",
+                _ => "a value can't be computed or stored",
+            };
+            code.with(format!(
+                "{cause}; only a caller that may read all rows of this statement gets the details"
+            ))
+        };
+        match error {
+            _ if !(self.hides_rows && has_values) => error,
+            Error::BadInput(why) => Error::BadInput(censor(why)),
+            Error::Conflict(why) => Error::Conflict(censor(why)),
+            Error::Ended(why) => Error::Ended(censor(why)),
+            other => other,
+        }
     }
 
     pub(crate) const fn is_veiled(&self) -> bool {

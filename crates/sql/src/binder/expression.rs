@@ -241,12 +241,9 @@ impl<'b, 'c> Block<'b, 'c> {
         match of_table {
             Err(_)
                 if parts.len() == 3
-                    && self.binder.schema(&parts[0]).is_some()
-                    && Env::Tables(self.scope, self.outer)
-                        .scopes()
-                        .any(|scope| !scope.of(Some(&parts[1])).is_empty()) =>
+                    && let Some(column) = self.column_in(parts)? =>
             {
-                self.path(&parts[1..])
+                Ok(column)
             }
             Err(_) if parts.len() == 4 && parts[0].value.eq_ignore_ascii_case(DATABASE) => {
                 self.path(&parts[1..])
@@ -256,6 +253,25 @@ impl<'b, 'c> Block<'b, 'c> {
             }
             found => found,
         }
+    }
+
+    /// `schema.table.column`, if there is such a table.
+    fn column_in(&mut self, parts: &[Ident]) -> Binding<Option<NodeId>> {
+        let ([_, table, name], Some(schema)) = (parts, self.binder.schema(&parts[0])) else {
+            return Ok(None);
+        };
+        let env = Env::Tables(self.scope, self.outer);
+        let table = &self
+            .binder
+            .folded(table, env.scopes().flat_map(|scope| &scope.0).map(|entry| &entry.table));
+        let scopes = self.binder.scopes_of(&schema, table, env)?;
+        let Some(first) = scopes.first() else { return Ok(None) };
+        let name = &self
+            .binder
+            .folded(name, scopes.iter().flat_map(|scope| &scope.0).map(|entry| &entry.name));
+        let found = scopes.iter().find_map(|scope| scope.find(Some(table), name).transpose());
+        let column = found.unwrap_or_else(|| first.get(Some(table), name))?;
+        Ok(Some(self.read(Read { column, at: table.span })))
     }
 
     /// Whether a column or an alias has this name.

@@ -17,7 +17,7 @@ use super::expression::Block;
 use super::grouping::Joined;
 use super::hop::Hop;
 use super::schema::Schema;
-use super::scope::{Entry, Env, Read, Rows, Scope, depends, matching};
+use super::scope::{Entry, Env, Read, Rows, Scope, Written, depends, matching};
 use crate::catalog::AtSnapshot;
 use crate::syntax::{catalog_key, snapshot_of};
 use crate::{Catalog, Unprepared};
@@ -46,9 +46,15 @@ impl Source {
         if !fuel::is_spent() {
             self.scope.0.iter_mut().for_each(|entry| {
                 table.clone_into(&mut entry.table);
-                entry.is_whole = false;
+                (entry.written, entry.is_whole) = (Written::Alias, false);
             });
         }
+        self
+    }
+
+    fn written(mut self, schema: Option<&Schema>) -> Self {
+        let written = schema.map_or(Written::Bare, Schema::written);
+        self.scope.0.iter_mut().for_each(|entry| entry.written.clone_from(&written));
         self
     }
 
@@ -137,24 +143,29 @@ impl Binder<'_> {
                     return Err(wrong(message, name.span()));
                 };
                 let Some(args) = args else {
-                    let source = match (schema, version) {
+                    let source = match (&schema, version) {
                         (None, None) => self.table(name, env),
-                        (Some(schema), None) => self.in_schema(&schema, name, env),
+                        (Some(schema), None) => self.in_schema(schema, name, env),
                         (None, Some(version)) => self.at_snapshot(None, name, version, env),
                         (Some(schema), Some(version)) if schema.has_snapshots() => {
-                            self.at_snapshot(Some(&schema), name, version, env)
+                            self.at_snapshot(Some(schema), name, version, env)
                         }
                         (Some(_), Some(_)) => {
                             Err(unsupported("a snapshot of this schema", name.span))
                         }
                     };
-                    return source?.aliased(alias.as_ref());
+                    return source?.written(schema.as_ref()).aliased(alias.as_ref());
                 };
                 let hop = Hop::of(args, name.span)?;
                 if self.parameters.contains(&hop.table.span) {
                     return Err(wrong("a parameter can't name the files of hop", hop.table.span));
                 }
-                let Source { relation, mut scope, .. } = self.table(&hop.table, env)?;
+                let Source { relation, mut scope, .. } =
+                    match hop.schema.map(|schema| self.schema(schema)) {
+                        Some(Some(schema)) => self.in_schema(&schema, &hop.table, env)?,
+                        Some(None) => return Err(unsupported("this schema", hop.table.span)),
+                        None => self.table(&hop.table, env)?,
+                    };
                 return Source::new(self.hop(&hop, relation, &mut scope)?, scope)
                     .aliased(alias.as_ref());
             }

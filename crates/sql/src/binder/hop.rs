@@ -19,6 +19,7 @@ const OVERLAP: i128 = 200;
 
 /// The arguments of `hop`.
 pub(super) struct Hop<'q> {
+    pub(super) schema: Option<&'q Ident>,
     pub(super) table: Ident,
     time: &'q Expr,
     slide: &'q Expr,
@@ -37,7 +38,12 @@ impl<'q> Hop<'q> {
         let read = || {
             let args: Vec<_> = args.iter().map(plain).collect::<Option<_>>()?;
             let [table, time, slide, size] = args.try_into().ok().filter(|_| settings.is_none())?;
+            let mut schema = None;
             let table = match table {
+                Expr::CompoundIdentifier(parts) if parts.len() == 2 => {
+                    schema = parts.first();
+                    parts[1].clone()
+                }
                 Expr::Identifier(name) => name.clone(),
                 Expr::Value(pattern) => Ident::with_quote_and_span(
                     '\'',
@@ -46,7 +52,7 @@ impl<'q> Hop<'q> {
                 ),
                 _ => return None,
             };
-            Some(Self { table, time, slide, size })
+            Some(Self { schema, table, time, slide, size })
         };
         let message = "hop takes a table, its time, the slide and the size, as in hop(usage, time, INTERVAL '5 minutes', INTERVAL '1 hour')";
         read().ok_or_else(|| wrong(message, at))

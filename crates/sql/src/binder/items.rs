@@ -12,6 +12,7 @@ use super::error::{Binding, refuse, unsupported, wrong};
 use super::expression::{Block, Clause};
 use super::grouping::Joined;
 use super::naming;
+use super::schema::Schema;
 use super::scope::{Env, Read, matching};
 
 /// An expression that is selected, or that orders the result.
@@ -75,12 +76,12 @@ impl<'b> Block<'b, '_> {
                 SelectItem::QualifiedWildcard(kind, options) => {
                     let table = match kind {
                         SelectItemQualifiedWildcardKind::ObjectName(name) => {
-                            self.binder.table_name(name).map(|(_, own)| own)
+                            self.binder.table_name(name)
                         }
                         SelectItemQualifiedWildcardKind::Expr(_) => None,
                     };
-                    let table = table.ok_or_else(|| unsupported(kind, item.span()))?;
-                    items.extend(self.wildcard(Some(table), options)?);
+                    let (schema, table) = table.ok_or_else(|| unsupported(kind, item.span()))?;
+                    items.extend(self.wildcard_in(schema.as_ref(), Some(table), options)?);
                 }
                 SelectItem::ExprWithAliases { .. } => {
                     return Err(unsupported("a list of aliases", item.span()));
@@ -95,6 +96,15 @@ impl<'b> Block<'b, '_> {
 
     pub(super) fn wildcard(
         &mut self,
+        table: Option<&Ident>,
+        options: &WildcardAdditionalOptions,
+    ) -> Binding<Vec<Item<'b>>> {
+        self.wildcard_in(None, table, options)
+    }
+
+    fn wildcard_in(
+        &mut self,
+        schema: Option<&Schema>,
         table: Option<&Ident>,
         options: &WildcardAdditionalOptions,
     ) -> Binding<Vec<Item<'b>>> {
@@ -119,6 +129,12 @@ impl<'b> Block<'b, '_> {
         refuse(&extras, || at)?;
         let scope = self.scope;
         let (mut entries, env) = (scope.of(table), Env::Tables(scope, &Env::Root));
+        if let Some((schema, table)) = schema.zip(table) {
+            let meant = self.binder.scopes_of(schema, table, env)?.pop().unwrap_or_default();
+            entries.retain(|entry| {
+                meant.0.first().is_some_and(|first| first.written == entry.written)
+            });
+        }
         if let Some(name) = table.filter(|_| entries.is_empty()) {
             return Err(env.lacks(table, name));
         }

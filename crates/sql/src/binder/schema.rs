@@ -1,8 +1,11 @@
 //! The schemas that can stand before the name of a table.
 
+use cortado_types::SqlState;
 use sqlparser::ast::{Ident, ObjectName};
 
 use super::Binder;
+use super::error::{Binding, coded};
+use super::scope::{Entry, Env, Scope, Written};
 use crate::catalog::{AtSnapshot, DATABASE, PUBLIC, key_prefix};
 use crate::syntax::catalog_key;
 
@@ -10,6 +13,10 @@ use crate::syntax::catalog_key;
 pub(super) struct Schema(String);
 
 impl Schema {
+    pub(super) fn written(&self) -> Written {
+        Written::In(self.0.clone())
+    }
+
     /// Whether its relations can be in a snapshot.
     pub(super) fn has_snapshots(&self) -> bool {
         !self.0.starts_with("pg_") && self.0 != "information_schema."
@@ -45,6 +52,38 @@ impl Binder<'_> {
             (Some(schema), own) => Some((Some(self.schema(schema)?), own)),
             (None, own) => Some((None, own)),
         }
+    }
+
+    /// The columns that `schema.table` stands for, in each scope that has some. It refuses to guess.
+    pub(super) fn scopes_of(
+        &self,
+        schema: &Schema,
+        table: &Ident,
+        env: Env<'_>,
+    ) -> Binding<Vec<Scope>> {
+        let has = |written: &Written| {
+            env.scopes()
+                .flat_map(|scope| scope.of(Some(table)))
+                .any(|entry| entry.written == *written)
+        };
+        let is_plain =
+            !schema.has_snapshots() || self.key_in(schema, table) == catalog_key(&table.value);
+        let may_be_bare = is_plain || self.catalog.has_search_path || self.inside.is_some();
+        let (named, is_bare) = (schema.written(), may_be_bare && has(&Written::Bare));
+        let other = if has(&named) { named } else { Written::Alias };
+        if is_bare && !is_plain && has(&other) {
+            let message = format!(
+                "several tables are called '{}'; give them different names with AS",
+                table.value
+            );
+            return Err(coded(SqlState::AMBIGUOUS_COLUMN, message, table.span));
+        }
+        let is_meant =
+            |entry: &&Entry| entry.written == other || is_bare && entry.written == Written::Bare;
+        let narrowed = |scope: &Scope| {
+            Scope(scope.of(Some(table)).into_iter().filter(is_meant).cloned().collect())
+        };
+        Ok(env.scopes().map(narrowed).filter(|scope| !scope.0.is_empty()).collect())
     }
 
     /// The key of a table in a schema.

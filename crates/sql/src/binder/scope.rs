@@ -114,6 +114,7 @@ pub(super) struct Scope(pub(super) Vec<Entry>);
 pub(super) struct Entry {
     /// Empty if it has no table with a name.
     pub(super) table: String,
+    pub(super) written: Written,
     pub(super) name: String,
     pub(super) id: ColumnId,
     /// Whether `USING` has replaced it, so that it needs the name of its table.
@@ -122,9 +123,26 @@ pub(super) struct Entry {
     pub(super) is_whole: bool,
 }
 
+/// How the table of a column has got its name.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Written {
+    /// By `AS`, or as the target of a change.
+    Alias,
+    Bare,
+    /// With a schema, as the start of its keys.
+    In(String),
+}
+
 impl Entry {
     pub(super) fn new(name: &str, id: ColumnId) -> Self {
-        Self { table: String::new(), name: name.to_owned(), id, is_merged: false, is_whole: false }
+        Self {
+            table: String::new(),
+            written: Written::Alias,
+            name: name.to_owned(),
+            id,
+            is_merged: false,
+            is_whole: false,
+        }
     }
 }
 

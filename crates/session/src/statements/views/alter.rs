@@ -48,6 +48,16 @@ pub(crate) async fn alter_view(
             return rename_view(run, &old, &new).await.map(Answer::AlteredView);
         }
         ViewChange::Refresh => {
+            let access = run.txn.access().await?;
+            let mut joined = old.open.view.joined_tables().into_iter();
+            if !access.keeps(named.target())
+                && let Some(table) = joined.find(|table| !table.contains(['.', ':']))
+            {
+                let keeper = named.target().keeper;
+                return Err(Error::conflict(format!(
+                    "the view joins the table '{table}' of '{keeper}'; use CREATE OR REPLACE to let it join \"{keeper}:{table}\", or another table"
+                )));
+            }
             // The stream may have another name by now.
             let query = Query::generated(old.open.view.query().to_owned());
             let job = named.stream.job().to_string();

@@ -320,10 +320,12 @@ impl Writer {
         }
     }
 
-    /// Asks for the checks, so beside the process, and until some node answers.
+    /// Asks for the checks, so beside the process, and until some node answers. Only an admin's list has the table of changes.
     async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, String> {
         self.machine.tell(format!("{:.300}", format!("{request:?}")));
-        let inside = Inside::new(self.machine.connect(None), caller()).with_patience(Duration::MAX);
+        let inside = Inside::new(self.machine.connect(None), caller())
+            .for_session()
+            .with_patience(Duration::MAX);
         let answer =
             inside::ask(&inside, ClientRequest::Catalog(request), &[ErrorKind::Unavailable]);
         answer.await.map(|(response, _)| response).map_err(|error| error.message)

@@ -1,14 +1,15 @@
-//! What the statements of each name hold of a node without a turn: memory, temporary files and their bytes. Nobody waits for these.
+//! What each name holds of a node without a turn: memory, temporary files, scratch files and their bytes. Nobody waits for these.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use cortado_protocol::limits::exceeds_share;
-use cortado_session::lock;
+
+use crate::lock;
 
 /// How much of something each name has.
 #[derive(Default)]
-pub(crate) struct Shares(Mutex<Taken>);
+pub struct Shares(Mutex<Taken>);
 
 #[derive(Default)]
 struct Taken {
@@ -17,7 +18,7 @@ struct Taken {
 }
 
 /// An amount that a name has, until it is dropped.
-pub(crate) struct Share {
+pub struct Share {
     of: Arc<Shares>,
     name: String,
     amount: u64,
@@ -25,19 +26,22 @@ pub(crate) struct Share {
 
 impl Shares {
     /// Gives a name so much of a total; `None` if that would [leave too little](exceeds_share) for the others.
-    pub(crate) fn take(self: &Arc<Self>, name: &str, amount: u64, total: u64) -> Option<Share> {
+    #[must_use]
+    pub fn take(self: &Arc<Self>, name: &str, amount: u64, total: u64) -> Option<Share> {
         let mut share = self.nothing(name);
         share.grow(amount, |all| total.checked_sub(all + amount)).then_some(share)
     }
 
-    pub(crate) fn nothing(self: &Arc<Self>, name: &str) -> Share {
+    /// A share that may grow.
+    #[must_use]
+    pub fn nothing(self: &Arc<Self>, name: &str) -> Share {
         Share { of: Arc::clone(self), name: name.to_owned(), amount: 0 }
     }
 }
 
 impl Share {
     /// Adds to it, if the name may have that. `left` gets what all names have, and says what would stay free.
-    pub(crate) fn grow(&mut self, amount: u64, left: impl FnOnce(u64) -> Option<u64>) -> bool {
+    pub fn grow(&mut self, amount: u64, left: impl FnOnce(u64) -> Option<u64>) -> bool {
         let Taken { all, by_name } = &mut *lock(&self.of.0);
         let own = by_name.get(&self.name).unwrap_or(&0) + amount;
         let fits = left(*all).is_some_and(|left| !exceeds_share(own, left));
