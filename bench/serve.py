@@ -106,24 +106,32 @@ class Bench:
         check("a row", self.meter.query("SELECT name, budget FROM accounts WHERE id = 4321"), [["customer-4321", 321]])
 
     def derived(self) -> None:
-        """A customer's total by a derived token, by turns with the owner's own look-up."""
+        """Look-ups by derived tokens, by turns with the owner's own."""
+        row = "SELECT name, budget FROM accounts WHERE id = token_subject()::bigint"
+        kinds = {
+            "one customer's total": (TOTAL, TOTAL_SQL.replace("$1", "token_subject()"), "customer-", [[7]]),
+            "one row by key": (ROW, row, "", [["customer-0", 0]]),
+        }
         self.meter.query("CREATE SCHEMA billing; GRANT USAGE ON SCHEMA billing TO portal")
-        view = TOTAL_SQL.replace("$1", "token_subject()")
-        self.meter.query(f"CREATE VIEW billing.mine AS {view}; GRANT SELECT ON billing.mine TO portal")
-        portal = copy(self.meter)
-        portal.headers = {"Authorization": f"Bearer {portal.run('init', 'token', 'portal', '--role', 'member').strip()}"}
-        bodies = (json.dumps({"subject": f"customer-{n}"}).encode() for n in range(CUSTOMERS))
-        tokens = tuple(portal.request("tokens", body)["token"] for body in bodies)
-        mine = Request("sql", "SELECT * FROM billing.mine", 1, tokens)
-        portal.headers = {"Authorization": f"Bearer {tokens[0]}"}
-        check("a customer's total", portal.query(mine.body), [[7]])
+        parent = self.meter.run("init", "token", "portal", "--role", "member").strip()
+
+        def holder(token: str) -> Meter:
+            meter = copy(self.meter)
+            meter.headers = {"Authorization": f"Bearer {token}"}
+            return meter
 
         def rate(request: Request) -> float:
             return send(self.meter, request, CLIENTS, self.seconds).per_second
 
-        derived, own = in_turns(self.runs, partial(rate, mine), partial(rate, TOTAL))
         print_table("a second", "derived tokens", "the owner", "cost")
-        print(f"| one customer's total | {derived:,.0f} | {own:,.0f} | {own / derived:.2f} |", flush=True)
+        for what, (request, view, prefix, first) in kinds.items():
+            self.meter.query(f"CREATE OR REPLACE VIEW billing.mine AS {view}; GRANT SELECT ON billing.mine TO portal")
+            bodies = (json.dumps({"subject": f"{prefix}{n}"}).encode() for n in range(CUSTOMERS))
+            tokens = tuple(holder(parent).request("tokens", body)["token"] for body in bodies)
+            mine = Request("sql", "SELECT * FROM billing.mine", 1, tokens)
+            check(what, holder(tokens[0]).query(mine.body), first)
+            derived, own = in_turns(self.runs, partial(rate, mine), partial(rate, replace(request, keys=CUSTOMERS)))
+            print(f"| {what} | {derived:,.0f} | {own:,.0f} | {own / derived:.2f} |", flush=True)
 
     def against(self) -> None:
         """Single posts, by turns with the programs in BENCH_AGAINST."""

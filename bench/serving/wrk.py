@@ -15,11 +15,12 @@ RUNS = itertools.count(1)
 
 @dataclass(frozen=True)
 class Request:
-    """In the body, `{key}` is a random number below `keys`, and `{id}` is new each time. Each request shows one of the tokens."""
+    """In the body, `{key}` is a random number below `keys`, and `{id}` is new each time."""
 
     path: str
     body: str
     keys: int
+    # Each request shows one of these, in place of the meter's own.
     tokens: tuple[str, ...] = ()
 
 

@@ -28,7 +28,7 @@ const ALL: [(&str, char); 9] = [
 #[serde(from = "String", into = "String")]
 pub struct Privileges(u16);
 
-#[allow(missing_docs)]
+#[expect(missing_docs, reason = "they have the names of SQL")]
 impl Privileges {
     pub const NONE: Self = Self(0);
     pub const SELECT: Self = Self(1);

@@ -21,6 +21,8 @@ const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword
 /// ```
 #[must_use]
 pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
+    // A query without literals needs no tokens.
+    query.text.find(|c: char| c == '\'' || c.is_ascii_digit())?;
     let mut tokens = syntax::tokens(&query.text, Language::default()).ok()?;
     tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
     let mut rest = Cursor::new(&query.text);

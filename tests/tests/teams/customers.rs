@@ -44,6 +44,26 @@ fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
         }
     }
 
+    gateway.sql("CREATE TABLE ids (id bigint PRIMARY KEY); INSERT INTO ids VALUES (1), (2), (100)");
+    gateway
+        .sql("CREATE VIEW billing.my_id AS SELECT id FROM ids WHERE id = token_subject()::bigint");
+    gateway.sql("GRANT SELECT ON billing.my_id TO portal");
+    // The plan is kept from the third query on.
+    for (subject, row) in [
+        ("1", Some("1")),
+        ("2", Some("2")),
+        ("3", Some("")),
+        ("1", Some("1")),
+        ("acme", None),
+        ("100", Some("100")),
+    ] {
+        assert_eq!(
+            portal.derive(subject, 60).ask(Door::Http, "FROM billing.my_id").ok().as_deref(),
+            row,
+            "{subject}"
+        );
+    }
+
     gateway.sql("GRANT ALL ON billing.prices TO portal");
     acme.refused(Door::Http, "DELETE FROM billing.prices", "only queries");
     acme.refused(Door::Http, "CREATE TEMP TABLE t (n int)", "only queries");

@@ -41,6 +41,9 @@ impl Compiler<'_> {
         if ty == Type::NamedOid {
             return self.named_oid(&plain_name(to), node);
         }
+        if !lenient && let Some(subject) = self.converted_subject(node, ty) {
+            return Ok(subject);
+        }
         // Both kinds are called `timestamp`.
         if self.ty(node).is_timestamp()
             && *to == DataType::Timestamp(None, TimezoneInfo::None)

@@ -4,6 +4,7 @@ use cortado_types::{ColumnType, Type};
 use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
+use crate::generic::Parameters;
 use crate::program::{NodeId, Op};
 use crate::remarks::Remarks;
 
@@ -38,6 +39,17 @@ impl Compiler<'_> {
         if self.ty(node) != Type::Text || !is_plain {
             return node;
         }
+        self.converted_parameter(place, ty)
+    }
+
+    /// The same for `token_subject()` in a cast to the type of a customer's key.
+    pub(super) fn converted_subject(&mut self, node: NodeId, ty: Type) -> Option<NodeId> {
+        let is_subject = self.program.nodes[node].op == Op::Parameter(Parameters::SUBJECT);
+        (is_subject && matches!(ty, Type::Int | Type::Uuid))
+            .then(|| self.converted_parameter(Parameters::SUBJECT, ty))
+    }
+
+    fn converted_parameter(&mut self, place: usize, ty: Type) -> NodeId {
         let Remarks { given, converted, .. } = &mut *self.program.remarks;
         let known = converted.iter().position(|other| *other == (place, ty));
         let new = *given + known.unwrap_or(converted.len());

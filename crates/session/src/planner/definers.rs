@@ -17,7 +17,7 @@ use crate::sources::{Delegated, Sources};
 use crate::system::Layout;
 
 /// Stands in a key between a name and whoever looks it up.
-pub(super) const AS: &str = " AS ";
+pub(crate) const AS: &str = " AS ";
 
 /// Adds a plain view under a key. Its sources are looked up when the binder needs them.
 pub(crate) async fn add_plain_view(

@@ -211,6 +211,8 @@ impl Rights {
 
 #[cfg(test)]
 mod tests {
+    use golden::{Format, Golden};
+
     use super::*;
 
     fn view(name: &str) -> Target<'_> {
@@ -241,8 +243,17 @@ mod tests {
     fn the_stored_text_stays() {
         let mut rights = granted();
         rights.schemas.entry("billing".to_owned()).or_default().owner = Some("ann".to_owned());
+        rights.acl_mut(view("daily")).change(
+            "eve",
+            Privileges::OF_RELATIONS | Privileges::OF_SCHEMAS,
+            false,
+        );
+        rights.acl_mut(view("daily")).is_admins = true;
         rights.roles.insert("analysts".to_owned(), ["bob".to_owned()].into());
-        let text = r#"{"relations":{"00000000-0001-7000-8000-000000000002:daily":{"grants":{"bob":"r"},"moves_to":"billing.daily"}},"roles":{"analysts":["bob"]},"schemas":{"billing":{"owner":"ann"}}}"#;
-        assert_eq!(serde_json::from_str::<Rights>(text).unwrap(), rights);
+        let text = rights.clone().into_text();
+        assert_eq!(serde_json::from_str::<Rights>(&text).unwrap(), rights);
+        let mut golden = Golden::new(Format::Payloads, "rights");
+        golden.text("rights", text);
+        golden.check();
     }
 }

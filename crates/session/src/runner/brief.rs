@@ -95,7 +95,10 @@ impl Run<'_> {
             if !plan.may_take(&sources.catalog.stored) {
                 return Ok(None);
             }
-            self.resume_lease();
+            // Only the parts of tables need a lease.
+            if !sources.catalog.stored.is_empty() {
+                self.resume_lease();
+            }
             let read = Box::pin(sources.read(self.txn, self.cx, &ranges, ViewRows::Fetched));
             let Some(read) = read.await? else { return Ok(None) };
             views = read;

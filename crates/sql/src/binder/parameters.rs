@@ -168,7 +168,12 @@ pub fn convert_values(
     let catalog = Catalog { settings: settings.clone(), ..Catalog::default() };
     for &(place, ty) in converted {
         let mut binder = Binder::new(&catalog);
-        let node = binder.compiler().text_beside(values.text(place)?, ty)?;
+        let text = values.text(place)?;
+        // A cast reads other spellings of a number than a comparison does.
+        if (place, ty) == (Parameters::SUBJECT, Type::Int) && text.parse::<i64>().is_err() {
+            return None;
+        }
+        let node = binder.compiler().text_beside(text, ty)?;
         values.push(Some(binder.plan.scalars.program.literal(node)?), ty);
     }
     Some(values)

@@ -8,7 +8,7 @@ use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
 use crate::planner::Lookup;
-use crate::planner::definers::add_plain_view;
+use crate::planner::definers::{AS, add_plain_view};
 use crate::planner::lookup::{add_cached, begin_lookup};
 use crate::planner::system::context_of;
 use crate::planner::wanted::Wanted;
@@ -79,7 +79,13 @@ impl Run<'_> {
         let mut template = Template::new(general, is_shape, catalog, parameters.signature());
         let (key, mut sources) = (template.key(&self.txn.me()), Sources::default());
         let known = shared.briefs.get(key);
+        let mut names = Vec::new();
         for name in known.iter().flat_map(|known| &known.names) {
+            // A view that was replaced may have read it.
+            if name.contains(AS) && !sources.delegated.contains_key(name) {
+                continue;
+            }
+            names.push(name);
             if !self.add_source(name, scope, &mut template.catalog, &mut sources).await? {
                 return Ok(None);
             }
@@ -90,7 +96,7 @@ impl Run<'_> {
             Some(_) if !scope.admits(&sources) => None,
             Some(Verdict::Generic(plan)) => Some(Arc::clone(plan)),
             verdict => {
-                let names = known.as_ref().map(|known| known.names.clone()).unwrap_or_default();
+                let names = names.into_iter().cloned().collect();
                 let planning =
                     self.plan_anew(work, scope, (key, template), names, verdict, &mut sources);
                 Box::pin(planning).await?.filter(|_| scope.admits(&sources))

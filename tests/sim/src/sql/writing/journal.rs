@@ -199,7 +199,9 @@ impl Journal {
     /// Takes the answer to a question for the tables.
     pub(super) fn list(&mut self, asked_at: Duration, objects: &[Object]) -> Result<(), String> {
         self.listed.clear();
-        for content in objects.iter().flat_map(|object| &object.content) {
+        // The loaders have a history of their own.
+        let own = objects.iter().filter(|object| [OWNER, "(changes)"].contains(&&*object.owner));
+        for content in own.flat_map(|object| &object.content) {
             self.listed.extend(content.parts.iter().map(|part| (part.id, part.blocks)));
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));
         }
