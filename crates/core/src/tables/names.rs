@@ -58,7 +58,13 @@ pub fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
     let is_gone = |name: &&Name| match name.id.view {
         _ if name.state == NameState::Dropped => false,
         None => facts.ledger.is_forgotten(job),
-        Some(view) => log.is_some_and(|log| log.stream().views.is_gone(view)),
+        // The catalog learns of the end of a view and of its successor at once.
+        Some(view) => log.map(|log| &log.stream().views).is_some_and(|views| {
+            views.is_gone(view)
+                && views
+                    .heir(view)
+                    .is_none_or(|heir| views.get(heir).is_some() || views.is_gone(heir))
+        }),
     };
     let known = facts.catalog.state().into_iter().flat_map(|state| state.names_of(job));
     // A view gives its name up before the one that replaces it takes that name.

@@ -8,10 +8,12 @@ use cortado_catalog::{Change, Phase, State};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, Lease, NameId, NameState};
 use cortado_protocol::job::JobEntry;
+use cortado_protocol::view::ViewId;
 
 use super::names;
 use crate::facts::Facts;
 use crate::jobs::room;
+use crate::streams::view_log::ViewLog;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 const RENEW_EVERY: Duration = Duration::from_secs(2);
@@ -155,21 +157,29 @@ fn of_stream(facts: &Facts, job: JobId) -> Option<Duty> {
         return Some(Duty::Change(report));
     }
     let log = facts.jobs.get(job).filter(|_| facts.replicas_suffice().is_ok())?;
-    let entry =
-        match (names::listed(facts, NameId::of(job))?.state, log.is_running_stream()) {
-            (NameState::Dropped, false) => {
-                return facts.lacks_members().is_none().then_some(Duty::Delete);
-            }
-            (_, false) => return None,
-            (NameState::Cancelled | NameState::Dropped, true) => JobEntry::Cancel,
-            (_, true) => {
-                let mut views = log.stream().views.all().map(|view| view.id);
-                JobEntry::DropView(views.find(|view| {
-                    names::is_dropped(facts, NameId { stream: job, view: Some(*view) })
-                })?)
-            }
-        };
+    let entry = match (names::listed(facts, NameId::of(job))?.state, log.is_running_stream()) {
+        (NameState::Dropped, false) => {
+            return facts.lacks_members().is_none().then_some(Duty::Delete);
+        }
+        (_, false) => return None,
+        (NameState::Cancelled | NameState::Dropped, true) => JobEntry::Cancel,
+        (_, true) => end_of_view(facts, job, &log.stream().views)?,
+    };
     Some(Duty::Record(entry.into()))
+}
+
+/// The entry for a view that the catalog has given up. Another coordinator may have replaced that view, and then the catalog lists a
+/// successor of which the log knows less. Dropping the view would drop its successor, too.
+fn end_of_view(facts: &Facts, job: JobId, views: &ViewLog) -> Option<JobEntry> {
+    let is_dropped =
+        |view: &ViewId| names::is_dropped(facts, NameId { stream: job, view: Some(*view) });
+    let dropped = views.all().map(|view| view.id).find(is_dropped)?;
+    let listed = facts.catalog.state()?.names_of(job).filter(|name| name.state.has_data());
+    let mut listed = listed.filter_map(|name| name.id.view).filter(|id| !views.is_gone(*id));
+    match listed.find(|id| views.get(*id).is_none_or(|view| views.awaited(view).is_some())) {
+        Some(new) => Some(JobEntry::Succeeded(new, views.awaited(views.get(new)?)?)),
+        None => Some(JobEntry::DropView(dropped)),
+    }
 }
 
 fn of_garbage(facts: &Facts, load: JobId) -> Option<Duty> {
