@@ -237,6 +237,19 @@ impl Transaction {
         }
     }
 
+    /// The error of a statement that needs protocol 25. A node with a new disk may just not have heard of that.
+    pub(crate) async fn until_upgraded(&self, refusal: Error) -> Error {
+        let Some(remote) = &self.remote else { return refusal };
+        match remote.port.cluster_view().await.map(|(_, versions)| versions.in_force) {
+            Ok(Some(25..)) => Error::stale(),
+            Ok(Some(_)) => refusal,
+            Ok(None) => Error::unreachable(
+                "the nodes have not agreed on a protocol yet; see `cortado nodes`",
+            ),
+            Err(error) => error,
+        }
+    }
+
     /// Whether that is known without a request.
     pub(crate) fn knows_protocol_25(&self) -> bool {
         self.remote.as_ref().is_none_or(|remote| remote.catalog.knows_protocol_25())

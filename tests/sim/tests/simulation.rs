@@ -688,6 +688,16 @@ fn a_compaction_ends_although_a_successor_takes_over_runs() {
 }
 
 #[test]
+fn a_coordinator_that_lacks_the_entry_of_a_succession_keeps_the_successor() {
+    run(21_003_334, Scenario::of_seed(21_003_334));
+}
+
+#[test]
+fn a_node_with_a_new_disk_does_not_say_that_the_cluster_is_not_upgraded() {
+    run(21_009_775, Scenario::of_seed(21_009_775));
+}
+
+#[test]
 fn a_successor_inherits_although_small_merges_never_end() {
     run(7_770_226, Scenario::with_views(7_770_226));
 }

@@ -70,7 +70,7 @@ impl Run<'_> {
         }
         let message =
             format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`");
-        Err(Error::coded(SqlState::UNSUPPORTED, message))
+        Err(self.txn.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await)
     }
 
     /// Whether the cluster is to answer for a query under an id.

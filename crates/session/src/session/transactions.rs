@@ -198,7 +198,7 @@ impl Session {
             self.txn.catalog().await?.take_locks();
         }
         self.txn.drop_unlisted();
-        self.txn.check_atomic()?;
+        self.txn.check_atomic().await?;
         let cx = StatementContext::new(&self.env, call.script, call.at);
         self.block.get_or_insert_default().record(cx, self.runner.intake(), &answer)?;
         Ok(answer)

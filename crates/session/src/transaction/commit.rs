@@ -81,7 +81,7 @@ impl Transaction {
     }
 
     async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
-        self.check_atomic()?;
+        self.check_atomic().await?;
         if !self.has_outboxes()
             && let Some((_, events)) = self.events.pop_first()
         {

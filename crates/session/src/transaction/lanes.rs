@@ -16,7 +16,7 @@ use crate::streams::port::StreamPort;
 
 impl Transaction {
     /// Fails if lanes can't commit its changes together.
-    pub(crate) fn check_atomic(&self) -> Result<(), Error> {
+    pub(crate) async fn check_atomic(&self) -> Result<(), Error> {
         let changes_catalog = || self.catalog.as_ref().is_some_and(|catalog| catalog.has_changes());
         if self.has_outboxes()
             || self.events.is_empty()
@@ -24,10 +24,11 @@ impl Transaction {
         {
             return Ok(());
         }
-        Err(Error::coded(
+        let refusal = Error::coded(
             SqlState::IN_TRANSACTION,
             "until all nodes are upgraded, a transaction can change tables or insert into one stream, and a stream takes no idempotency key; COMMIT first",
-        ))
+        );
+        Err(Box::pin(self.until_upgraded(refusal)).await)
     }
 
     /// Sends the events that a transaction has inserted.

@@ -17,7 +17,7 @@ impl Transaction {
         let (version, mut all) = (self.catalog().await?.version(), Vec::new());
         if self.remote.is_some() && !self.has_outboxes() {
             let message = "changes are recorded from protocol 25 on: upgrade all nodes first; see `cortado nodes`";
-            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+            return Err(self.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await);
         }
         while self.remote.is_some() {
             let NotePage { notes, moved_at } = self.notes_from(all.len()).await?;

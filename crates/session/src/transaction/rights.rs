@@ -251,7 +251,7 @@ impl Transaction {
         self.check_trusted()?;
         if !self.has_protocol_25().await? {
             let message = "schemas, roles and grants need protocol 25: upgrade all nodes first; see `cortado nodes`";
-            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+            return Err(self.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await);
         }
         let object = match self.rights_object().await? {
             Some(listed) => self.object(listed.id, &Keys::NONE).await?,

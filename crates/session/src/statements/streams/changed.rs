@@ -11,6 +11,7 @@ use cortado_sdk::publisher::{newest_rules, now_ms};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
+use crate::Transaction;
 use crate::draft::NewEvents;
 use crate::local::scratch::TemporaryFiles;
 use crate::names::check_target;
@@ -62,7 +63,7 @@ pub(crate) async fn changed_stream(
         .unwrap_or_else(|| Lines::new(run.cx.folder(), validator.schema.plan.has_arrival_times()));
     let mut returned = None;
     if run.cx.statement().and_then(Statement::returning).is_some() {
-        check_upgraded(run, "RETURNING")?;
+        check_upgraded(run.txn, "RETURNING").await?;
         returned = Some(new_part(run, validator.schema.columns.typed()).await?);
     }
     Ok(Some(ChangedStream {
@@ -76,9 +77,12 @@ pub(crate) async fn changed_stream(
 }
 
 /// Checks that the cluster has what a clause needs on a stream.
-pub(super) fn check_upgraded(run: &Run<'_>, clause: &str) -> Result<(), Error> {
+pub(super) async fn check_upgraded(txn: &Transaction, clause: &str) -> Result<(), Error> {
+    if txn.has_outboxes() {
+        return Ok(());
+    }
     let message = format!("{clause} works on a stream once all nodes are upgraded");
-    if run.txn.has_outboxes() { Ok(()) } else { Err(Error::coded(SqlState::UNSUPPORTED, message)) }
+    Err(txn.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await)
 }
 
 /// The catalog names the newest schema set of a stream with an open outbox, so most statements need no request for it.

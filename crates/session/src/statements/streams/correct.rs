@@ -37,7 +37,7 @@ pub(crate) async fn correct_events(
         return correct(run, changed, change).await?.finish(run, answer).await;
     }
     if !run.cx.is_alone() {
-        check_upgraded(run, "UPDATE or DELETE as a part of a transaction")?;
+        check_upgraded(run.txn, "UPDATE or DELETE as a part of a transaction").await?;
     }
     // The query runs under the lock of corrections.
     let name = changed.stream.name.clone();
@@ -67,7 +67,7 @@ pub(super) async fn upsert(
     insert: &Insert,
     conflict: &OnConflict,
 ) -> Result<ChangedStream, Error> {
-    check_upgraded(run, "ON CONFLICT DO UPDATE")?;
+    check_upgraded(run.txn, "ON CONFLICT DO UPDATE").await?;
     let schema = &changed.validator.schema;
     let mut new =
         new_part(run, schema.columns.typed().into_iter().chain(hidden_columns()).collect()).await?;
