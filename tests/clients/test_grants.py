@@ -4,10 +4,14 @@ import contextlib
 import os
 import random
 import re
+import shutil
 import uuid
+from pathlib import Path
 
+import engines
 import psycopg
 import pytest
+from conftest import running
 
 STEPS = 400
 SEEDS = range(int(os.environ.get("GRANT_SEEDS", "6")))
@@ -78,8 +82,17 @@ def outcome(connection, statement):
     return cursor.statusmessage, cursor.description and cursor.fetchall()
 
 
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory):
+    """Servers of its own, since every user sees the schemas."""
+    programs = Path(shutil.which("initdb")).parent
+    with running(tmp_path_factory.mktemp("grants")) as cluster, engines.postgres_server(programs) as postgres:
+        yield cluster, postgres
+
+
 @pytest.mark.parametrize("seed", SEEDS)
-def test_grants_work_as_in_postgresql(cluster, postgres, seed):
+def test_grants_work_as_in_postgresql(servers, seed):
+    cluster, postgres = servers
     urls = [cluster.login(role)[0] for role in ["admin", "member", "member", "member"]]
     users = [url.split("//")[1].split(":")[0] for url in urls]
     with contextlib.ExitStack() as stack:
