@@ -147,7 +147,10 @@ fn a_job_that_ends_two_nodes_for_want_of_memory_is_not_tried_a_third_time() {
             for node in NODES {
                 if !cluster.is_running(node) {
                     died += 1;
-                    cluster.start(node);
+                    // The job may end the node again before it has answered.
+                    let started = cluster.local("start").args(&[node]).run();
+                    let has_died = started.stderr.contains(&format!("{node} has ended"));
+                    assert!(started.code == Some(0) || has_died, "{}", started.stderr);
                 }
             }
             (!client.is_running()).then_some(())
