@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::access::{Access, AccessRequest, Expiries, Scopes, ScramKeys, Token};
-use cortado_protocol::catalog::Note;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
@@ -229,8 +228,11 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
              `cortado tokens`)"
         ))
     })?;
-    let name =
-        tokens(cluster).await?.into_iter().find(|token| token.id == id).map(|token| token.name);
+    // The name is only for the record, so the revocation does not depend on the list.
+    let name = match tokens(cluster).await {
+        Ok(all) => all.into_iter().find(|token| token.id == id).map(|token| token.name),
+        Err(_) => Some(format!("{id:016x}")),
+    };
     accepted(cluster, AccessRequest::RevokeToken(id)).await?;
     if let Some(name) = name {
         record(cluster, "REVOKE TOKEN", &name, format!("token {id:016x}")).await;
@@ -240,13 +242,8 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
 
 /// Adds a change to `cortado_changes`. Tokens need no catalog, so the change holds in any case.
 async fn record(cluster: &Cluster, action: &str, object: &str, detail: String) {
-    let (id, action, object) = (cortado_sdk::terms::random(), action.to_owned(), object.to_owned());
-    if cortado_sdk::views::has_protocol_25(cluster).await.unwrap_or(true)
-        && let Err(error) =
-            requests::record(cluster, Note { id, action, object, detail, ..Note::default() }).await
-    {
-        tracing::error!("the change is made, but cortado_changes may lack it: {error}");
-    }
+    let note = requests::note(action, object.to_owned(), detail);
+    requests::record(cluster, note).await.inspect(|warning| tracing::error!("{warning}"));
 }
 
 async fn accepted(cluster: &Cluster, request: AccessRequest) -> Result<(), Error> {

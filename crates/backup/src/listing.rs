@@ -16,13 +16,6 @@ use crate::selection::{Item, Selection};
 /// How often a round lists the cluster while its tables change.
 const LISTINGS: usize = 8;
 
-/// The protocol in force. It only rises, so no entry that was read before needs a newer one.
-pub(crate) async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
-    cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
-        Error::unreachable("the nodes have not agreed on a protocol yet; see `cortado nodes`")
-    })
-}
-
 /// The index of a backup whose files are not written yet. Those of streams come first, because a compaction may end them.
 pub(crate) async fn list(
     cluster: &dyn Requests,

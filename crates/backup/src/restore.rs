@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::backup::Heritage;
-use cortado_protocol::catalog::{Note, Object, RIGHTS, schema_of};
+use cortado_protocol::catalog::{CHANGES, Object, RIGHTS, schema_of};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::JobSpec;
@@ -15,10 +15,10 @@ use cortado_session::{Session, follow_restore, restored_id};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
+use crate::entries;
 use crate::index::{DATA, File, Index, Stream, Summary};
 use crate::repository::{AT_ONCE, Repository, Watcher};
 use crate::selection::{Item, Selection, some_of};
-use crate::{entries, listing};
 
 /// Entries of one file that are under way at the same time.
 const ENTRIES_AT_ONCE: usize = 8;
@@ -61,7 +61,7 @@ pub async fn restore(
         watcher.warn(&format!("backup {id} was made with --only or --except; --backup ID --skip-existing adds the objects of another one"));
     }
     let (objects, names) = session.pin().await?;
-    let in_force = listing::protocol(cluster).await?;
+    let in_force = requests::protocol(cluster).await?;
     if in_force < index.protocol {
         return Err(Error::conflict(format!(
             "backup {id} needs protocol {}, and the cluster has {in_force} in force, so nothing was restored; finish the upgrade (see `cortado nodes`)",
@@ -90,9 +90,9 @@ pub async fn restore(
         }
     }
     for Item { owner, name, .. } in keys {
-        let what = match &*name {
-            "\0changes" => "the rows of cortado_changes".to_owned(),
-            _ => format!("the idempotency keys of '{owner}'"),
+        let what = match name == CHANGES.1 {
+            true => "the rows of cortado_changes".to_owned(),
+            false => format!("the idempotency keys of '{owner}'"),
         };
         watcher.warn(&format!("{what} are left as they are, because the cluster has some"));
     }
@@ -114,18 +114,9 @@ pub async fn restore(
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
         if error.is_stale() { Error::conflict("a name was taken during the restore, or the cluster has not heard from it for too long") } else { error }
     })?;
-    let (action, object, detail) = (
-        "RESTORE".to_owned(),
-        format!("backup {}", restored.backup.id),
-        some_of(&restored.backup.objects),
-    );
-    let note = Note { id: terms::random(), action, object, detail, ..Note::default() };
-    if in_force >= 25
-        && let Err(error) = requests::record(cluster, note).await
-    {
-        watcher
-            .warn(&format!("the backup is restored, but cortado_changes may lack that: {error}"));
-    }
+    let Summary { id, objects, .. } = &restored.backup;
+    let note = requests::note("RESTORE", format!("backup {id}"), some_of(objects));
+    requests::record(cluster, note).await.inspect(|warning| watcher.warn(warning));
     Ok(restored)
 }
 
@@ -232,11 +223,23 @@ async fn give_names(
         follow_restore(object, &ids)?;
     }
     ids.extend(new_objects);
-    // Before, so that no object is there without its schema. Afterwards, since another change drops the grants of what is not there yet.
-    if let Some(Rights { object, schemas }) = &rights {
-        let warnings = session.import_rights(object, &ids, schemas.as_ref()).await?;
-        warnings.iter().for_each(|warning| watcher.warn(warning));
-    }
+    let Some(Rights { object, schemas }) = &rights else {
+        return name_objects(cluster, session, index, &ids).await;
+    };
+    // First, so that no object is there without its schema and its grants.
+    let warnings = session.import_rights(object, &ids, schemas.as_ref()).await?;
+    warnings.iter().for_each(|warning| watcher.warn(warning));
+    // After an error, a name may still come. The lists of the others end by themselves.
+    name_objects(cluster, session, index, &ids).await?;
+    session.end_import(&ids.into_values().collect()).await
+}
+
+async fn name_objects(
+    cluster: &dyn Requests,
+    session: &mut Session,
+    index: Index,
+    ids: &BTreeMap<JobId, JobId>,
+) -> Result<(), Error> {
     session.import(index.objects).await?;
     let created_ms = index.created_ms.unsigned_abs();
     for Stream { spec, rules, batches, heritage, .. } in index.streams {
@@ -248,10 +251,5 @@ async fn give_names(
             .ask(ClientRequest::Restore(rules, JobSpec { job: ids[&spec.job], ..spec }, heritage))
             .await?;
     }
-    match &rights {
-        Some(Rights { object, schemas }) => {
-            session.import_rights(object, &ids, schemas.as_ref()).await.map(drop)
-        }
-        None => Ok(()),
-    }
+    Ok(())
 }

@@ -82,6 +82,15 @@ impl Groups {
     }
 }
 
+/// Where the text of a row lies. A row without one gets a span of its state, which ends before its start.
+#[inline]
+fn span_or_state(key: &Column, spans: &[(u32, u32)], row: usize) -> (u32, u32) {
+    match key.state(row) {
+        VALUE => spans[row],
+        state => (u32::MAX - u32::from(state), 0),
+    }
+}
+
 /// Groups by texts that lie at few places, as those of a small dictionary do. Equal texts may still be in several groups. `None` unless
 /// all keys are such texts.
 fn by_few_codes(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
@@ -94,10 +103,7 @@ fn by_few_codes(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
         // The span and the code at each place. No text ends before its start.
         let (mut known, mut count) = ([((1, 0), 0); SPANS], 0);
         for (place, row) in places.iter_mut().zip(rows.iter().map(|row| *row as usize)) {
-            let span = match key.state(row) {
-                VALUE => spans[row],
-                state => (u32::MAX - u32::from(state), 0),
-            };
+            let span = span_or_state(key, spans, row);
             let (own, code) = &mut known[span.0.wrapping_add(span.1) as usize % SPANS];
             if *own != span {
                 if *own != (1, 0) || (count + 1) * possible > rows.len() / 4 {
@@ -130,10 +136,9 @@ fn by_codes(rows: &[u32], keys: &[&Column]) -> Option<Groups> {
     let codes = |key: &&Column| {
         let rows = rows.iter().map(|row| *row as usize);
         let codes = match &key.values {
-            Values::Texts(spans) => Vec::from_iter(rows.map(|row| match key.state(row) {
-                VALUE => (u64::from(spans[row].0) << 32 | u64::from(spans[row].1)).cast_signed(),
-                // No text ends before its start.
-                state => (i64::from(state) + 1) << 32,
+            Values::Texts(spans) => Vec::from_iter(rows.map(|row| {
+                let (start, end) = span_or_state(key, spans, row);
+                (u64::from(start) << 32 | u64::from(end)).cast_signed()
             })),
             Values::Numbers(values) => rows.map(|row| values[row]).collect(),
             Values::Wide(_) => unreachable!("they have no codes"),

@@ -81,10 +81,12 @@ pub(crate) async fn listed_now(
     if !is_refused(&picked) {
         return picked;
     }
-    match (granted(site, asker, name).await?, asker) {
-        (Some(stream), _) => Ok(stream),
-        (None, Asker::Caller(Caller { role: Role::Member, .. }, _)) => Err(no_stream(name)),
-        (None, _) => picked,
+    if !is_likely && let Some(stream) = granted(site, asker, name).await? {
+        return Ok(stream);
+    }
+    match asker {
+        Asker::Caller(Caller { role: Role::Member, .. }, _) => Err(no_stream(name)),
+        _ => picked,
     }
 }
 

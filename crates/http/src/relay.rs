@@ -8,7 +8,7 @@ use cortado_protocol::client::ClientError;
 use cortado_protocol::frame::Channel;
 use cortado_protocol::rights::Caller;
 use cortado_sdk::Error;
-use cortado_session::relay::{self, Call};
+use cortado_session::relay;
 use cortado_session::shares::Share;
 use cortado_session::{Options, Script, Session};
 
@@ -80,11 +80,15 @@ impl Opened {
         let admit = |length| {
             (bytes, memory) = (length, None);
             if length > LONG_BYTES {
-                return Err(Error::coded(SqlState::LIMIT, "the statement is too long"));
+                let message = format!(
+                    "this statement needs schemas or grants, so a node runs it, and takes at most {} MiB of a script with its parameters; split the script, or use psql's \\copy",
+                    LONG_BYTES >> 20
+                );
+                return Err(Error::coded(SqlState::LIMIT, message));
             }
             self.permit.hold(length).map(|share| memory = Some(share)).map_err(beyond_share)
         };
-        let mut call: Call = relay::receive(channel, admit).await?;
+        let mut call = relay::receive_call(channel, admit).await?;
         let (at, text) = (call.at, call.text.take());
         let run = async {
             self.permit.begin().await;

@@ -60,11 +60,14 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
             let status = axum::http::StatusCode::METHOD_NOT_ALLOWED;
             Refused::new(status, "this path knows other methods; see /api/v1/openapi.json")
         })
-        .layer(from_fn_with_state(Arc::clone(&site), again_if_replaced))
-        .layer(DefaultBodyLimit::max(0))
-        .layer(CompressionLayer::new())
-        .layer(from_fn_with_state(Arc::clone(&site), guard))
-        .layer(from_fn(tus::add_version))
-        .layer(from_fn(identify))
+        // Outermost first. Each call of `layer` would box the service once more, and each request clones those boxes.
+        .layer((
+            from_fn(identify),
+            from_fn(tus::add_version),
+            from_fn_with_state(Arc::clone(&site), guard),
+            CompressionLayer::new(),
+            DefaultBodyLimit::max(0),
+            from_fn_with_state(Arc::clone(&site), again_if_replaced),
+        ))
         .with_state(site)
 }

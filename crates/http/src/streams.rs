@@ -87,6 +87,9 @@ async fn outputs(
     Ok((views.iter().flatten().cloned().chain(plan.outputs().map(str::to_owned)).collect(), views))
 }
 
+/// How long the list of a client waits for its grants.
+const GRANTS_TIME: std::time::Duration = std::time::Duration::from_secs(2);
+
 /// The streams, by name, with their outputs.
 #[utoipa::path(get, path = "/api/v1/streams", tag = "streams", responses(
     (status = 200, body = [StreamName]),
@@ -106,26 +109,30 @@ pub(crate) async fn streams(
             (stream.outputs, stream.views) =
                 outputs(&owned_site, stream.job).await.unwrap_or_default();
         }
-        all.extend(granted_streams(&owned_site, &caller, &all).await);
+        all.extend(granted_streams(&owned_site, &caller, &all).await?);
         all.sort_by(|a, b| a.stream.cmp(&b.stream));
         Ok(Answer::json(&all))
     };
     site.answer(&question, &headers, ask).await
 }
 
-/// The streams that only grants show to a caller, with the outputs that it may read. Without a catalog there are none.
+/// The streams that only grants show to a caller, with the outputs that it may read.
 async fn granted_streams(
     site: &Arc<Site>,
     caller: &Caller,
     seen: &[StreamName],
-) -> Vec<StreamName> {
+) -> Result<Vec<StreamName>, Refused> {
     let mut all = Vec::new();
-    if !matches!(caller.role, Role::Client | Role::Member) {
-        return all;
-    }
-    let (Ok(rights), Ok(jobs)) = (rights_of(site, caller).await, jobs::states(site).await) else {
-        return all;
+    let rights = match caller.role {
+        Role::Member => rights_of(site, caller).await?,
+        // A client gets its own streams also while the catalog does not answer.
+        Role::Client => match tokio::time::timeout(GRANTS_TIME, rights_of(site, caller)).await {
+            Ok(Ok(rights)) => rights,
+            _ => return Ok(all),
+        },
+        _ => return Ok(all),
     };
+    let jobs = jobs::states(site).await?;
     for GrantedStream { job, name, is_readable, views } in rights.streams() {
         let is_new = seen.iter().all(|own| own.job != job);
         let Some(listed) = jobs.jobs.iter().find(|listed| is_new && listed.job == job) else {
@@ -142,7 +149,7 @@ async fn granted_streams(
             views: known.map(|_| views),
         });
     }
-    all
+    Ok(all)
 }
 
 /// The streams that the caller's role lets it look at.

@@ -62,6 +62,26 @@ impl Codec {
         self.ty.is_number() || !self.ty.is_bytes()
     }
 
+    /// Whether its texts are those of a result file.
+    pub(crate) const fn is_verbatim(self) -> bool {
+        !self.is_binary && matches!(self.ty, Type::Int | Type::Numeric(_) | Type::Text)
+    }
+
+    /// Like [`Codec::write`], for a text of a result file.
+    #[inline(always)]
+    pub(crate) fn respell(
+        self,
+        text: &[u8],
+        zone: &TimeZone,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Failure> {
+        if !self.is_verbatim() {
+            return self.write(ResultValue::Spelled(text), zone, out);
+        }
+        out.extend_from_slice(text);
+        Ok(())
+    }
+
     /// Appends a value of a result. Times lose what is below a microsecond.
     #[inline]
     pub(crate) fn write(
@@ -72,7 +92,7 @@ impl Codec {
     ) -> Result<(), Failure> {
         let written = if self.is_binary {
             write_binary(self.ty, value, out)
-        } else if matches!(self.ty, Type::Int | Type::Numeric(_) | Type::Text) {
+        } else if self.is_verbatim() {
             value.write(out);
             Some(())
         } else {

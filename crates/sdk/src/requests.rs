@@ -88,11 +88,32 @@ pub trait Requests: Send + Sync {
     }
 }
 
-/// Records a change that no commit has made. It needs protocol 25, and gives up soon if the catalog takes no changes.
-pub async fn record(cluster: &dyn Requests, note: Note) -> Result<(), Error> {
-    let asked = cluster.ask(ClientRequest::Catalog(CatalogRequest::Note(Box::new(note))));
-    let late = |_| Error::unreachable("the catalog does not answer; see `cortado nodes`");
-    timeout(RECORD_TIME, asked).await.map_err(late)?.map(drop)
+/// The protocol in force.
+pub async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
+    cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
+        Error::unreachable("the nodes have not agreed on a protocol yet; see `cortado nodes`")
+    })
+}
+
+/// A row for `cortado_changes`. The nodes add its time and its caller.
+#[must_use]
+pub fn note(action: &str, object: String, detail: String) -> Note {
+    let (id, action) = (crate::terms::random(), action.to_owned());
+    Note { id, action, object, detail, ..Note::default() }
+}
+
+/// Records a change that no commit has made, from protocol 25 on. It gives up soon if the catalog takes no changes, and
+/// returns a warning then.
+pub async fn record(cluster: &dyn Requests, note: Note) -> Option<String> {
+    let recorded = async {
+        if protocol(cluster).await? >= 25 {
+            cluster.ask(ClientRequest::Catalog(CatalogRequest::Note(Box::new(note)))).await?;
+        }
+        Ok(())
+    };
+    let late = |_| Err(Error::unreachable("the catalog does not answer; see `cortado nodes`"));
+    let error = timeout(RECORD_TIME, recorded).await.unwrap_or_else(late).err()?;
+    Some(format!("the change is made, but cortado_changes may lack it: {error}"))
 }
 
 /// The state of a job once a request is carried out.

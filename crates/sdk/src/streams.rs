@@ -66,7 +66,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     let (view, rules) = cluster.terms().await?;
     let plan = StreamPlan::parse(new.text).ok();
     let has_checks = |plan: &StreamPlan| !plan.columns().checks().is_empty();
-    if plan.as_ref().is_some_and(has_checks) && !has_protocol_25(cluster).await? {
+    if plan.as_ref().is_some_and(has_checks) && crate::requests::protocol(cluster).await? < 25 {
         let message = "CHECK needs protocol 25: upgrade all nodes first; see `cortado nodes`";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }

@@ -1,7 +1,7 @@
 //! Carries the statements of a client's session to a session in a node, which can be trusted with grants.
 //!
 //! After [`ClientRequest::Session`](cortado_protocol::client::ClientRequest::Session), the client sends a [`Call`] as JSON, and gets
-//! a [`Returned`]. The CSV of its rows follows. Each of these comes in pieces, of which only the last is short. The node cancels the statement and rolls the
+//! a [`Returned`], or a [`Failure`] if the node has no room for the call. The CSV of its rows follows. Each of these comes in pieces, of which only the last is short. The node cancels the statement and rolls the
 //! transaction back when the stream ends.
 
 use std::io::Read;
@@ -9,9 +9,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use cortado_engine::Type;
-use cortado_engine::sql::{
-    Assigned, Diagnostic, Lifetime, Parameter, Place, SqlError, SqlState, Variables,
-};
+use cortado_engine::sql::{Assigned, Lifetime, Parameter, Place, SqlError, SqlState, Variables};
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::frame::Channel;
 use cortado_sdk::Error;
@@ -93,7 +91,32 @@ pub(crate) enum Outcome {
     Plan(Vec<Stage>),
     Other(Answer),
     Mistake(String, Option<Place>, SqlState),
-    Failure(ErrorKind, String, SqlState),
+    Failure(Failure),
+}
+
+/// An error on its way to the client.
+#[derive(Serialize, Deserialize)]
+pub struct Failure(ErrorKind, String, SqlState);
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let (message, code) = (error.diagnostic().message, error.code());
+        Self(ClientError::from(error).kind, message, code)
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(Failure(kind, message, code): Failure) -> Self {
+        let why = code.with(message);
+        match kind {
+            ErrorKind::BadInput => Self::BadInput(why),
+            ErrorKind::Forbidden => Self::Forbidden(why),
+            ErrorKind::Conflict => Self::Conflict(why),
+            ErrorKind::NotFound => Self::NotFound(why),
+            ErrorKind::Unavailable => Self::Unreachable(why),
+            ErrorKind::Ended => Self::Ended(why),
+        }
+    }
 }
 
 impl Outcome {
@@ -107,10 +130,7 @@ impl Outcome {
             Err(Error::Mistake { error: SqlError { message, place, code }, .. }) => {
                 return (Self::Mistake(message, place, code), None);
             }
-            Err(error) => {
-                let (message, code) = (error.diagnostic().message, error.code());
-                return (Self::Failure(ClientError::from(error).kind, message, code), None);
-            }
+            Err(error) => return (Self::Failure(error.into()), None),
         };
         (Self::Rows { columns: rows.columns.clone(), count: rows.count, to }, Some(rows))
     }
@@ -136,19 +156,8 @@ impl Outcome {
             Self::Mistake(message, place, code) => {
                 Err(script.mistake(&SqlError { message, place, code }))
             }
-            Self::Failure(kind, message, code) => Err(error_of(kind, code.with(message))),
+            Self::Failure(failure) => Err(failure.into()),
         })
-    }
-}
-
-const fn error_of(kind: ErrorKind, why: Diagnostic) -> Error {
-    match kind {
-        ErrorKind::BadInput => Error::BadInput(why),
-        ErrorKind::Forbidden => Error::Forbidden(why),
-        ErrorKind::Conflict => Error::Conflict(why),
-        ErrorKind::NotFound => Error::NotFound(why),
-        ErrorKind::Unavailable => Error::Unreachable(why),
-        ErrorKind::Ended => Error::Ended(why),
     }
 }
 
@@ -164,7 +173,7 @@ impl Returned {
     /// # Errors
     /// If the client is gone, or the rows can't be read.
     pub async fn send(self, channel: &mut dyn Channel) -> Result<(), Error> {
-        send(channel, &self).await?;
+        send(channel, &Ok::<_, Failure>(&self)).await?;
         let Some(rows) = &self.rows else { return Ok(()) };
         let mut csv = rows.report().open()?;
         loop {
@@ -210,21 +219,47 @@ pub(crate) async fn send(
     }
 }
 
-/// The next message. `admit` hears how long it is after each piece.
+/// The next call that `admit` takes, which hears how long it is after each piece. The client gets each refusal.
 ///
 /// # Errors
-/// [`Error::Unreachable`] if the stream has ended, or has something else; or the error of `admit`.
-pub async fn receive<T: DeserializeOwned>(
+/// [`Error::Unreachable`] if the stream has ended, or has something else.
+pub async fn receive_call(
     channel: &mut dyn Channel,
     mut admit: impl FnMut(usize) -> Result<(), Error>,
-) -> Result<T, Error> {
-    let mut all = Vec::new();
+) -> Result<Call, Error> {
+    loop {
+        match receive(channel, &mut admit).await? {
+            Ok(call) => return Ok(call),
+            Err(refusal) => send(channel, &Err::<(), Failure>(refusal.into())).await?,
+        }
+    }
+}
+
+/// What the node says to a call. The outer error is that of the channel.
+pub(crate) async fn receive_returned(
+    channel: &mut dyn Channel,
+) -> Result<Result<Returned, Error>, Error> {
+    let answer: Result<Returned, Failure> = receive(channel, |_| Ok(())).await??;
+    Ok(answer.map_err(Error::from))
+}
+
+/// The next message, or the first error of `admit`. Then the rest of the message is dropped.
+async fn receive<T: DeserializeOwned>(
+    channel: &mut dyn Channel,
+    mut admit: impl FnMut(usize) -> Result<(), Error>,
+) -> Result<Result<T, Error>, Error> {
+    let mut all = Ok(Vec::new());
     loop {
         let piece = channel.receive().await.ok_or_else(ended)?;
-        admit(all.len() + piece.len())?;
-        all.extend_from_slice(&piece);
+        all = all.and_then(|mut all| {
+            admit(all.len() + piece.len())?;
+            all.extend_from_slice(&piece);
+            Ok(all)
+        });
         if is_last(&piece) {
-            return serde_json::from_slice(&all).map_err(|_| Error::unexpected());
+            let decoded =
+                |all: Vec<u8>| serde_json::from_slice(&all).map_err(|_| Error::unexpected());
+            return all.map_or_else(|refusal| Ok(Err(refusal)), |all| decoded(all).map(Ok));
         }
     }
 }

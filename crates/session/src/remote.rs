@@ -8,6 +8,7 @@ mod transient;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cortado_engine::{Budget, Durability, Plan};
 use cortado_protocol::JobId;
@@ -15,17 +16,24 @@ use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::part::PartId;
+use cortado_protocol::view::Snapshot;
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 use self::catalog::{CatalogClient, unknown_outcome};
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::shared::{Listed, Shared};
+use crate::shared::{Listed, Reach, Shared, round_time};
 use crate::staging::Staging;
 use crate::terms::{self, Terms};
+use crate::views::named::OpenView;
+use crate::views::snapshots;
+
+/// How long a statement waits for a snapshot that it may not need.
+const GUESS_TIME: Duration = Duration::from_secs(1);
 
 /// A cluster, and what the present statement knows of it.
 pub(crate) struct Remote {
@@ -93,13 +101,50 @@ impl Remote {
 
     /// The objects that the caller may see, for a new transaction.
     pub(crate) async fn begin(&mut self) -> Result<Listed, Error> {
+        self.learn_terms().await?;
+        let listed = self.catalog.list().await?;
+        Ok(self.begin_at(listed))
+    }
+
+    /// The same for a look-up that will probably read a view. One round gives the list, and a snapshot for keys of that view.
+    pub(crate) async fn begin_with(
+        &mut self,
+        OpenView { stream, id, .. }: &OpenView,
+    ) -> Result<(Listed, Option<Arc<Snapshot>>), Error> {
+        self.learn_terms().await?;
+        let Self { port, shared, catalog, .. } = self;
+        let rounds = shared.joint(port.sender(), stream.job(), *id);
+        let both = async {
+            let (before, views) = (shared.listing(port.sender()).version(), [*id]);
+            // Only the list tells whether the statement needs that stream, and may hear of its errors.
+            let snapshot =
+                timeout(GUESS_TIME, snapshots::ask(&**port, stream, &views, &Reach::Keys));
+            let (listed, snapshot) = tokio::join!(catalog.list(), snapshot);
+            let (listed, snapshot) = (listed?, snapshot.ok().and_then(Result::ok).flatten());
+            // It may be older than the list. A new grant must not show rows that were deleted before it.
+            let end = listed.outboxes.get(&stream.job()).and_then(|outbox| outbox.end);
+            let fits = |snapshot: &Arc<Snapshot>| {
+                Some(listed.defined_at) <= before
+                    && end.is_none_or(|end| end.number == 0 || snapshot.outbox >= Some(end))
+            };
+            let snapshot = snapshot.filter(fits);
+            Ok::<_, Error>((listed, snapshot))
+        };
+        let (listed, snapshot) = rounds.join(round_time(), both).await?;
+        Ok((self.begin_at(listed), snapshot))
+    }
+
+    async fn learn_terms(&mut self) -> Result<(), Error> {
         // A cluster that can't take new work says so first.
         self.terms().await?;
         self.catalog.has_outboxes = self.catalog.learn_protocol().await?;
-        let listed = self.catalog.list().await?;
+        Ok(())
+    }
+
+    fn begin_at(&mut self, listed: Listed) -> Listed {
         self.learn(Arc::clone(&listed.names));
         self.catalog.begin_lease(listed.version);
-        Ok(listed)
+        listed
     }
 
     /// Runs a job to its end, and fetches its result.

@@ -72,6 +72,7 @@ pub struct Shared {
     listings: Weighed<Sight, Arc<Listing>>,
     queues: Weighed<(Caller, Subject), Queue>,
     snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Reach), SnapshotRounds>,
+    joint: Weighed<(Sight, JobId, ViewId), JointRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
     /// The last rights that were read, with their text.
     rights: Mutex<Option<(String, Arc<Rights>)>>,
@@ -79,6 +80,9 @@ pub struct Shared {
 
 /// The outcome is `None` if the stream was dropped.
 pub(crate) type SnapshotRounds = Arc<Rounds<Option<Arc<Snapshot>>>>;
+
+/// Their outcome is a list, and a snapshot for look-ups if that goes with the list.
+pub(crate) type JointRounds = Arc<Rounds<(Listed, Option<Arc<Snapshot>>)>>;
 
 /// Callers with the same sight get the same answers to their reads.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -121,6 +125,7 @@ impl Shared {
             inventories: Weighed::within(INVENTORY_BYTES),
             listings: Weighed::within(LISTING_BYTES),
             snapshots: Weighed::within(1 << 20),
+            joint: Weighed::within(1 << 20),
             terms: Mutex::default(),
             rights: Mutex::default(),
         }
@@ -157,6 +162,10 @@ impl Shared {
         reach: &Reach,
     ) -> SnapshotRounds {
         self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), reach.clone()))
+    }
+
+    pub(crate) fn joint(&self, caller: &Caller, stream: JobId, view: ViewId) -> JointRounds {
+        self.joint.get_or_default((Sight::of(caller), stream, view))
     }
 
     /// Where the small transactions of a caller meet.

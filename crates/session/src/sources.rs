@@ -138,6 +138,13 @@ impl Sources {
         !views.is_empty() && files.is_empty() && stored.is_empty() && streams.is_empty()
     }
 
+    /// The only source, if that is a materialized view in which a plan looks keys up.
+    pub(crate) fn sole_view(&self, ranges: &Ranges) -> Option<&Arc<OpenView>> {
+        let (name, view) = self.views.first_key_value()?;
+        (self.views.len() == 1 && self.catalog.stored.is_empty() && ranges.is_by_key(name))
+            .then_some(view)
+    }
+
     /// Whether there are files or events.
     pub(crate) fn needs_job(&self) -> bool {
         !self.catalog.files.is_empty() || !self.catalog.streams.is_empty()

@@ -10,7 +10,7 @@ mod keys;
 mod lanes;
 mod moment;
 mod names;
-pub(crate) mod notes;
+mod notes;
 mod private;
 pub(crate) mod rights;
 mod snapshots;
@@ -22,15 +22,15 @@ use std::time::Duration;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{NamedQuery, SqlState};
-use cortado_protocol::catalog::{Keys, Object, Objects};
+use cortado_protocol::catalog::{Keys, NameId, Object, Objects};
 use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::Error;
 use cortado_sdk::publisher::Withdrawal;
+use cortado_sdk::{Error, requests};
 
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
@@ -92,13 +92,15 @@ pub(crate) struct Transaction {
     hides_rows: bool,
 }
 
-/// What a statement knows of its rights.
+/// What a statement has seen since it began.
 #[derive(Default)]
 struct Sight {
-    /// Those of the caller, or of the principal for whom it looks a name up.
+    /// The rights of the caller, or of the principal for whom it looks a name up.
     access: Option<Access>,
     /// Whether the transaction's list was confirmed after the statement began.
     is_fresh: bool,
+    /// The snapshot for keys of a view that has come with that list.
+    cut: Option<(NameId, Arc<Snapshot>)>,
 }
 
 impl Transaction {
@@ -237,20 +239,25 @@ impl Transaction {
         }
     }
 
-    /// The error of a statement that needs protocol 25. A node with a new disk may just not have heard of that.
-    pub(crate) async fn until_upgraded(&self, refusal: Error) -> Error {
-        let Some(remote) = &self.remote else { return refusal };
-        match remote.port.cluster_view().await.map(|(_, versions)| versions.in_force) {
-            Ok(Some(25..)) => Error::stale(),
-            Ok(Some(_)) => refusal,
-            Ok(None) => Error::unreachable(
-                "the nodes have not agreed on a protocol yet; see `cortado nodes`",
-            ),
-            Err(error) => error,
+    /// Fails unless they are.
+    pub(crate) async fn require_protocol_25(&self, refusal: Error) -> Result<(), Error> {
+        let remote = self.remote.as_ref().filter(|_| !self.knows_protocol_25());
+        // A node with a new disk may not have heard of any protocol, which is no reason for the refusal.
+        match remote {
+            Some(remote) if requests::protocol(&*remote.port).await? < 25 => Err(refusal),
+            _ => Ok(()),
         }
     }
 
-    /// Whether that is known without a request.
+    /// The same, and the statement begins again if they were not when the transaction began.
+    pub(crate) async fn require_outboxes(&self, refusal: Error) -> Result<(), Error> {
+        if self.has_outboxes() {
+            return Ok(());
+        }
+        self.require_protocol_25(refusal).await.and(Err(Error::stale()))
+    }
+
+    /// Whether protocol 25 is known to be in force, without a request.
     pub(crate) fn knows_protocol_25(&self) -> bool {
         self.remote.as_ref().is_none_or(|remote| remote.catalog.knows_protocol_25())
     }
@@ -286,7 +293,7 @@ impl Transaction {
 
     fn begin_at(&mut self, listed: Listed) {
         self.catalog.insert(CatalogTransaction::new(listed)).temporary = self.temporary.clone();
-        self.sight.is_fresh = true;
+        (self.sight.is_fresh, self.sight.cut) = (true, None);
     }
 
     pub(crate) async fn save(&mut self) -> Result<Saved, Error> {

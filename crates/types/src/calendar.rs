@@ -166,36 +166,31 @@ pub(crate) fn parse_year_half(field: &[u8]) -> Option<i64> {
 
 // Writing to a vector can't fail, so the results of `write!` are dropped below.
 
-/// Appends at least so many digits. Each row of a result may have times, for which `write!` is slow.
-#[inline(always)]
-fn write_padded<const WIDTH: usize>(number: i64, out: &mut Vec<u8>) {
-    let (mut digits, mut rest) = ([0; WIDTH], number.cast_unsigned());
-    for digit in digits.iter_mut().rev() {
-        (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
-    }
-    match rest {
-        0 => out.extend_from_slice(&digits),
-        _ => _ = write!(out, "{number:0WIDTH$}"),
-    }
+/// The digits of a number from 0 to 99.
+const fn two_digits(number: i64) -> [u8; 2] {
+    [b'0' + number as u8 / 10, b'0' + number as u8 % 10]
 }
 
 /// Appends a number of days since 1970-01-01 as `2024-01-01`.
 pub fn write_date(days: i64, out: &mut Vec<u8>) {
     let (year, month, day) = civil_from_days(days);
-    write_padded::<4>(year, out);
-    for part in [month, day] {
-        out.push(b'-');
-        write_padded::<2>(part, out);
+    let ([m, n], [d, e]) = (two_digits(month), two_digits(day));
+    if (0..10_000).contains(&year) {
+        let ([a, b], [y, z]) = (two_digits(year / 100), two_digits(year % 100));
+        return out.extend_from_slice(&[a, b, y, z, b'-', m, n, b'-', d, e]);
     }
+    let _ = write!(out, "{year:04}-{month:02}-{day:02}");
 }
 
 /// Appends a number of nanoseconds since midnight as `10:06:50`, with a fraction if it has one.
 pub fn write_time(nanos: i64, out: &mut Vec<u8>) {
     let seconds = nanos.div_euclid(NANOS_PER_SECOND);
-    write_padded::<2>(seconds / 3600, out);
-    for part in [seconds / 60 % 60, seconds % 60] {
-        out.push(b':');
-        write_padded::<2>(part, out);
+    let parts @ [hours, minutes, seconds] = [seconds / 3600, seconds / 60 % 60, seconds % 60];
+    if nanos >= 0 && hours < 100 {
+        let [[a, b], [c, d], [e, f]] = parts.map(two_digits);
+        out.extend_from_slice(&[a, b, b':', c, d, b':', e, f]);
+    } else {
+        let _ = write!(out, "{hours:02}:{minutes:02}:{seconds:02}");
     }
     let mut rest = nanos.rem_euclid(NANOS_PER_SECOND);
     if rest > 0 {

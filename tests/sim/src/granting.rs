@@ -12,15 +12,22 @@ use cortado_session::{Answer, Options, OwnFiles, Script, Session, Shared};
 use crate::hosted::{Hosted, Machine, Message, Returned, SessionPort, Witness};
 
 /// Each of these can run again after an unknown outcome.
-const DEFINITIONS: [&str; 6] = [
+const DEFINITIONS: [&str; 9] = [
     "CREATE SCHEMA IF NOT EXISTS billing",
     "CREATE TABLE IF NOT EXISTS billing.totals (subject text PRIMARY KEY, n bigint)",
     "INSERT INTO billing.totals VALUES ('acme', 0), ('zeta', -1) ON CONFLICT DO NOTHING",
     "CREATE OR REPLACE VIEW billing.mine AS SELECT n FROM billing.totals WHERE subject = token_subject()",
+    "CREATE STREAM IF NOT EXISTS billing.calls (id text PRIMARY KEY, time timestamptz, subject text, n bigint) WITH (time = 'time')",
+    "CREATE MATERIALIZED VIEW IF NOT EXISTS billing.counts AS SELECT subject, max(n) AS n FROM billing.calls GROUP BY ALL",
+    "CREATE OR REPLACE VIEW billing.my_calls AS SELECT n FROM billing.counts WHERE subject = token_subject()",
     "GRANT USAGE ON SCHEMA billing TO portal",
     "GRANT UPDATE ON billing.totals TO finance; GRANT SELECT ON billing.totals TO finance; GRANT USAGE ON SCHEMA billing TO finance",
 ];
 const ROUNDS: u64 = 6;
+/// A look-up that a node has planned before takes its cut together with its rights.
+const QUERIES: [&str; 9] = [CALLS, MINE, CALLS, CALLS, MINE, CALLS, CALLS, MINE, CALLS];
+const MINE: &str = "FROM billing.mine";
+const CALLS: &str = "FROM billing.my_calls";
 
 /// The program checks its own answers.
 struct Unwatched;
@@ -31,8 +38,8 @@ impl Witness for Unwatched {
     }
 }
 
-/// The client that does all of this in a cluster of so many nodes.
-pub(crate) fn granter(nodes: usize) -> Hosted {
+/// The client that does all of this in a cluster of so many nodes. After jumps of clocks, a stream may refuse its events.
+pub(crate) fn granter(nodes: usize, has_jumps: bool) -> Hosted {
     let program = async move |machine: Machine| {
         let caches = Vec::from_iter((0..nodes).map(|_| Arc::default()));
         let run = async |name: &str, role, sql: &str| {
@@ -55,13 +62,31 @@ pub(crate) fn granter(nodes: usize) -> Hosted {
                 1 => ("GRANT", "TO", Ok(round.to_string())),
                 _ => ("REVOKE", "FROM", Err(SqlState::FORBIDDEN)),
             };
-            change("gateway", Role::Client, &format!("{verb} SELECT ON billing.mine {to} portal"))
-                .await?;
-            for _ in 0..3 {
-                let seen = run("portal", Role::Member, "FROM billing.mine").await;
+            let grant = format!("{verb} SELECT ON billing.mine, billing.my_calls {to} portal");
+            let call = format!(
+                "INSERT INTO billing.calls VALUES ('{round}', '2023-11-01 10:00:00Z', 'acme', {round}) ON CONFLICT DO NOTHING"
+            );
+            // Either may be the last change before the queries.
+            let mut has_call = true;
+            for sql in if round % 4 < 2 { [&grant, &call] } else { [&call, &grant] } {
+                match run("gateway", Role::Client, sql).await {
+                    Err(error)
+                        if has_jumps
+                            && *sql == call
+                            && error.code() == SqlState::INVALID_ARGUMENT =>
+                    {
+                        has_call = false
+                    }
+                    outcome => drop(outcome.map_err(|error| format!("{sql}: {error}"))?),
+                }
+            }
+            for query in
+                QUERIES.into_iter().filter(|query| *query == MINE || has_call || expected.is_err())
+            {
+                let seen = run("portal", Role::Member, query).await;
                 if seen.as_ref().map_err(Error::code) != expected.as_ref().map_err(|code| *code) {
                     return Err(format!(
-                        "after {verb} in round {round}, the member has got {seen:?}"
+                        "after {verb} in round {round}, {query} has given {seen:?}"
                     ));
                 }
             }
@@ -99,7 +124,8 @@ async fn run(
     let may_pass =
         |error: &Error| matches!(error, Error::Conflict(_)) || error.code() == SqlState::CANCELLED;
     let attempt = || async {
-        let seat = terms::random() as usize % caches.len();
+        // Half of all statements meet the caches of one node.
+        let seat = (terms::random() as usize % (2 * caches.len())).saturating_sub(caches.len());
         let connection = machine.connect(Some(seat));
         let inside = Inside::new(connection, caller.clone()).with_patience(Duration::from_secs(2));
         let subject = (caller.name == "portal").then(|| "acme".to_owned());

@@ -187,7 +187,11 @@ impl World {
             false => Actor::Hosted(Box::new(writer(seed, number, &scenario, Rc::clone(&journal)))),
         };
         clients.extend((0..scenario.sessions).map(session));
-        clients.extend(scenario.grants.then(|| Actor::Hosted(Box::new(granter(scenario.nodes)))));
+        clients.extend(
+            scenario.grants.then(|| {
+                Actor::Hosted(Box::new(granter(scenario.nodes, scenario.has_clock_jumps())))
+            }),
+        );
         if scenario.publishers > 0 {
             let StreamClients { producers, analyst, owner } =
                 StreamClients::new(seed, &scenario, job(clients.len()));

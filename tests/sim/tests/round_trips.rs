@@ -37,6 +37,14 @@ fn a_total() {
 }
 
 #[test]
+fn a_total_through_a_plain_view() {
+    let views = "CREATE MATERIALIZED VIEW totals AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL;
+                 CREATE VIEW costs AS FROM totals;";
+    let total = "SELECT sum(cost) FROM costs WHERE subject = 'customer #'";
+    assert_takes_at_most_after(&[SETUP, views].concat(), 3, total);
+}
+
+#[test]
 fn an_update_by_key() {
     assert_takes_at_most(2, "UPDATE credits SET balance = balance - 1 WHERE subject = 'acme'");
 }

@@ -146,26 +146,34 @@ impl Connection {
             }
             self.send_data(&mut bytes)?;
         }
-        while let Some(row) = rows.next_row()? {
+        loop {
             if is_binary {
+                let Some(row) = rows.next_row()? else { break };
                 bytes.extend((width as i16).to_be_bytes());
-            }
-            for (at, (_, codec)) in columns.iter().enumerate() {
-                let value = row.value(at);
-                if is_binary {
-                    codec.write_field(value, &zone, &mut bytes)?;
-                } else if let Some(value) = value.filter(|_| are_bare[at]) {
-                    codec.write(value, &zone, &mut bytes)?;
-                    bytes.push(end(at));
-                } else {
-                    text.clear();
-                    let written =
-                        value.map(|value| codec.write(value, &zone, &mut text)).transpose()?;
-                    write(at, written.map(|()| &*text), &mut bytes);
+                for (at, (_, codec)) in columns.iter().enumerate() {
+                    codec.write_field(row.value(at), &zone, &mut bytes)?;
+                }
+            } else {
+                let Some(row) = rows.read()? else { break };
+                for (at, (_, codec)) in columns.iter().enumerate() {
+                    match row.get(at) {
+                        Some(value) if are_bare[at] => {
+                            codec.respell(value, &zone, &mut bytes)?;
+                            bytes.push(end(at));
+                        }
+                        Some(value) if !codec.is_verbatim() => {
+                            text.clear();
+                            codec.respell(value, &zone, &mut text)?;
+                            write(at, Some(&text), &mut bytes);
+                        }
+                        value => write(at, value, &mut bytes),
+                    }
                 }
             }
             self.send_data(&mut bytes)?;
-            self.flush_if_full(true).await?;
+            if self.wire.is_full() {
+                self.flush_if_full(true).await?;
+            }
         }
         if is_binary {
             bytes.extend(BINARY_END);

@@ -10,6 +10,8 @@ use crate::table::TableState;
 /// The owner and the name of the object with the schemas, the roles and the grants. No client can have that name, so only admins and
 /// the sessions of nodes change the object. Every client can read it.
 pub const RIGHTS: (&str, &str) = ("(rights)", "\0rights");
+/// The same for the table with the older rows of `cortado_changes`.
+pub const CHANGES: (&str, &str) = ("(changes)", "\0changes");
 
 /// An object, or a table whose first load has not ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,7 @@
 //! The access control lists and the roles, and their text in the catalog.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use cortado_engine::sql::Privileges;
 use cortado_protocol::JobId;
@@ -9,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::kind::Kind;
 use crate::snapshot::snapshot_name;
+
+/// How long the lists of a restore that was killed stay.
+const RESTORE_TIME: Duration = Duration::from_secs(3_600);
 
 /// All schemas, roles and grants of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +39,9 @@ pub(crate) struct Acl {
     /// The name that a materialized view is getting. No commit renames such a view, so its list holds under both names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) moves_to: Option<String>,
+    /// A restore writes the list before its relation. Until this time, in seconds since the Unix epoch, the list waits for that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waits_until: Option<u64>,
 }
 
 /// A table, a stream, a view or a snapshot, as far as rights concern it.
@@ -160,15 +167,23 @@ impl Rights {
         self.schemas.values().chain(self.relations.values())
     }
 
-    /// Keeps only the lists of these relations, under their present names.
-    pub(crate) fn retain<'t>(&mut self, present: impl Iterator<Item = Target<'t>>) {
-        let mut kept = BTreeMap::new();
+    /// Keeps only the lists of these relations, under their present names, and those that wait for a restore.
+    pub(crate) fn retain<'t>(&mut self, present: impl Iterator<Item = Target<'t>>, now: Duration) {
+        let waiting =
+            self.relations.iter().filter(|(_, acl)| acl.waits_until > Some(now.as_secs()));
+        let mut kept = BTreeMap::from_iter(waiting.map(|(key, acl)| (key.clone(), acl.clone())));
         for target in present {
             let Some(mut acl) = self.acl(target).cloned() else { continue };
             acl.moves_to.take_if(|name| *name == target.name);
-            kept.insert(target.key(), acl);
+            kept.insert(target.key(), Acl { waits_until: None, ..acl });
         }
         self.relations = kept;
+    }
+
+    /// Drops the lists that still wait for relations with these ids.
+    pub(crate) fn end_restore(&mut self, ids: &BTreeSet<JobId>) {
+        let is_own = |key: &str| id_of(key).is_some_and(|id| ids.contains(&id));
+        self.relations.retain(|key, acl| acl.waits_until.is_none() || !is_own(key));
     }
 
     /// Its text in the catalog.
@@ -180,7 +195,6 @@ impl Rights {
     /// Keeps only some schemas, the lists of the relations with some ids, and the roles that these name.
     pub(crate) fn narrow(&mut self, schemas: &BTreeSet<String>, ids: &BTreeMap<JobId, JobId>) {
         self.schemas.retain(|name, _| schemas.contains(name));
-        let id_of = |key: &str| key.split(':').next()?.parse().ok();
         self.relations.retain(|key, _| id_of(key).is_some_and(|id| ids.contains_key(&id)));
         let is_named = |role: &String| {
             self.names_of(role).iter().any(|name| self.acls().any(|acl| acl.names(name)))
@@ -190,7 +204,8 @@ impl Rights {
     }
 
     /// Adds the schemas and the roles of a backup that it lacks, and the lists of the relations that get these new ids.
-    pub(crate) fn restore(&mut self, backup: &Self, ids: &BTreeMap<JobId, JobId>) {
+    pub(crate) fn restore(&mut self, backup: &Self, ids: &BTreeMap<JobId, JobId>, now: Duration) {
+        let waits_until = Some((now + RESTORE_TIME).as_secs());
         for (name, acl) in &backup.schemas {
             self.schemas.entry(name.clone()).or_insert_with(|| acl.clone());
         }
@@ -203,10 +218,16 @@ impl Rights {
         for (key, acl) in &backup.relations {
             let (id, view) = key.split_at(key.find(':').unwrap_or(key.len()));
             if let Some(new) = id.parse().ok().and_then(|id| ids.get(&id)) {
-                self.relations.entry(format!("{new}{view}")).or_insert_with(|| acl.clone());
+                let waiting = || Acl { waits_until, ..acl.clone() };
+                self.relations.entry(format!("{new}{view}")).or_insert_with(waiting);
             }
         }
     }
+}
+
+/// The id in a [key](Target::key).
+fn id_of(key: &str) -> Option<JobId> {
+    key.split(':').next()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -233,10 +254,30 @@ mod tests {
         };
         let (mut renamed, mut unchanged) = (granted(), granted());
         assert_eq!(has(&renamed), [true, true]);
-        renamed.retain([view("billing.daily")].into_iter());
+        renamed.retain([view("billing.daily")].into_iter(), Duration::ZERO);
         assert_eq!(has(&renamed), [false, true]);
         unchanged.forget_move(view("billing.daily"));
         assert_eq!(has(&unchanged), [true, false]);
+    }
+
+    #[test]
+    fn a_restored_list_waits_for_its_relation_and_a_revocation_holds() {
+        let (new, now) = (Target { id: JobId::v7(3, 4), ..view("daily") }, Duration::from_secs(9));
+        let mut restored = Rights::default();
+        restored.restore(&granted(), &[(view("daily").id, new.id)].into(), now);
+        restored.retain([].into_iter(), now);
+        assert!(restored.acl(new).is_some_and(|acl| acl.names("bob")));
+
+        let [mut killed, mut failed, mut whole] = [(); 3].map(|()| restored.clone());
+        killed.retain([].into_iter(), now + RESTORE_TIME);
+        failed.end_restore(&[new.id].into());
+        assert_eq!([killed, failed], [Rights::default(), Rights::default()]);
+
+        whole.retain([new].into_iter(), now);
+        whole.acl_mut(new).change("eve", Privileges::SELECT, false);
+        whole.acl_mut(new).change("bob", Privileges::SELECT, true);
+        whole.end_restore(&[new.id].into());
+        assert_eq!(Vec::from_iter(whole.acl(new).unwrap().grants.keys()), ["eve"]);
     }
 
     #[test]

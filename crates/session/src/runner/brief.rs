@@ -17,6 +17,7 @@ use self::planning::{Brief, Scope, hidden_tables};
 use super::placement::{TABLE_BYTES, can_be_stored};
 use crate::local::scratch::TemporaryFiles;
 use crate::local::{BRIEF_MEMORY, failed};
+use crate::lock::lock;
 use crate::remote::blocks::read_all;
 use crate::sources::{Read, ViewRows};
 use crate::tables::Table;
@@ -86,10 +87,14 @@ impl Run<'_> {
     async fn run_brief(
         &mut self,
         work: &Work,
-        Brief { plan, parameters, sources }: &mut Brief,
+        Brief { plan, parameters, sources, known }: &mut Brief,
         searched: Option<(&str, &Table)>,
     ) -> Result<Option<Made>, Error> {
         let Some(ranges) = plan.ranges(parameters) else { return Ok(None) };
+        if let Some(known) = known {
+            let view = sources.sole_view(&ranges).filter(|_| self.txn.has_needed_rights());
+            *lock(&known.view) = view.map(Arc::downgrade).unwrap_or_default();
+        }
         let mut views = Read::default();
         if !sources.views.is_empty() {
             if !plan.may_take(&sources.catalog.stored) {

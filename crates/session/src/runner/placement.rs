@@ -65,12 +65,9 @@ impl Run<'_> {
 
     /// Fails while a node may take a plan, and ignore this part of it.
     pub(crate) async fn require_protocol_25(&mut self, what: &str) -> Result<(), Error> {
-        if self.txn.has_protocol_25().await? {
-            return Ok(());
-        }
         let message =
             format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`");
-        Err(self.txn.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await)
+        self.txn.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await
     }
 
     /// Whether the cluster is to answer for a query under an id.

@@ -130,17 +130,22 @@ impl Session {
         });
         self.txn.remote()?.catalog.has_sent = may_commit;
         let (channel, folder) = (&mut *relay.channel, &self.env.options.temporary);
-        let exchanged = async {
-            relay::send(channel, &call).await?;
-            let Returned { outcome, notices, variables, has_failed, has_temporary_tables, .. } =
-                relay::receive(channel, |_| Ok(())).await?;
-            let answer = outcome.receive(channel, script, folder).await?;
-            Ok::<_, Error>((answer, notices, variables, has_failed, has_temporary_tables))
+        let lost = |error: Error| {
+            if may_commit { unknown_outcome(&error.diagnostic().message) } else { error }
         };
-        let (answer, notices, variables, has_failed, has_temporary_tables) =
-            exchanged.await.map_err(|error| {
-                if may_commit { unknown_outcome(&error.diagnostic().message) } else { error }
-            })?;
+        relay::send(channel, &call).await.map_err(lost)?;
+        let Returned { outcome, notices, variables, has_failed, has_temporary_tables, .. } =
+            match relay::receive_returned(channel).await.map_err(lost)? {
+                Ok(returned) => returned,
+                Err(refusal) => {
+                    // The node has not read the call.
+                    self.relay =
+                        call.variables.is_none().then_some(Relay { script: None, ..relay });
+                    self.txn.remote()?.catalog.has_sent = false;
+                    return Err(refusal);
+                }
+            };
+        let answer = outcome.receive(channel, script, folder).await.map_err(lost)?;
         for (is_warning, text) in &notices {
             listener.tell(if *is_warning { Event::Warning(text) } else { Event::Note(text) });
         }

@@ -264,8 +264,19 @@ impl Session {
                     format!("the role '{role}' is restored, too, with its members: {members}")
                 }));
             }
-            txn.commit_rights(|rights| rights.restore(&backup, ids)).await.map(|()| warnings)
+            txn.commit_rights(|rights| rights.restore(&backup, ids, crate::terms::now())).await?;
+            Ok(warnings)
         })
+    }
+
+    /// Drops the [imported](Session::import_rights) grants of those new ids that have got no name.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub fn end_import<'a>(&'a mut self, ids: &'a BTreeSet<JobId>) -> Reply<'a, ()> {
+        Box::pin(
+            async move { self.txn.sibling().commit_rights(|rights| rights.end_restore(ids)).await },
+        )
     }
 
     /// The objects of one version of the catalog without their contents, and its streams and views. The parts of that

@@ -1,7 +1,7 @@
 //! The [brief plans](cortado_engine::brief) of recent statements. A plan is taken only if all that it was made of is equal.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 
 use cortado_engine::Type;
 use cortado_engine::brief::BriefPlan;
@@ -9,6 +9,7 @@ use cortado_engine::sql::{Catalog, Origin, Work};
 use cortado_protocol::part::PartId;
 
 use super::weighed::Weighed;
+use crate::views::named::OpenView;
 
 /// Longer queries seldom come again, and seldom have few rows.
 const TEXT_BYTES: usize = 4 << 10;
@@ -32,6 +33,8 @@ pub(crate) struct Known {
     /// The names that it has looked up.
     pub(crate) names: Vec<String>,
     pub(crate) verdict: Verdict,
+    /// The materialized view in which its last run has looked keys up, if it has also needed the catalog.
+    pub(crate) view: Mutex<Weak<OpenView>>,
 }
 
 /// How some work is planned the next time.

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Name, Objects};
-use cortado_protocol::catalog::{NameId, NameState};
+use cortado_protocol::catalog::{
+    CatalogRequest, Name, NameId, NameState, Object, ObjectKind, Objects, RIGHTS,
+};
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_sdk::Error;
@@ -31,12 +32,15 @@ pub struct Listed {
     pub outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
     /// See [`Objects::is_provisional`].
     pub is_provisional: bool,
+    /// Since this version, no name, no plain view and no right has changed.
+    pub(crate) defined_at: u64,
 }
 
 impl From<Objects> for Listed {
     fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
         let objects = objects.into();
-        Self { version, objects, names: names.into(), outboxes: Arc::default(), is_provisional }
+        let (names, outboxes) = (names.into(), Arc::default());
+        Self { version, objects, names, outboxes, is_provisional, defined_at: version }
     }
 }
 
@@ -76,6 +80,11 @@ impl Listing {
 
     pub(crate) fn has_outboxes(&self) -> bool {
         self.has_outboxes.load(Ordering::SeqCst)
+    }
+
+    /// That of its last list.
+    pub(crate) fn version(&self) -> Option<u64> {
+        lock(&self.last).as_ref().map(|(listed, _)| listed.version)
     }
 
     /// The cluster has protocol 25 in force.
@@ -148,6 +157,11 @@ impl Listing {
             ClientResponse::Objects(Some(objects)) => Listed::from(objects),
             ClientResponse::Listing(changes) if changes.is_partial => {
                 let mut listed = last.ok_or_else(Error::unexpected)?;
+                let defines =
+                    |object: &Object| object.kind == ObjectKind::View || object.owner == RIGHTS.0;
+                if changes.objects.objects.iter().any(defines) {
+                    listed.defined_at = changes.objects.version;
+                }
                 listed.objects.extend(changes.objects.objects);
                 Listed {
                     version: changes.objects.version,

@@ -122,12 +122,10 @@ pub(super) async fn drop_readers(
 pub(super) async fn check_renaming(run: &mut Run<'_>, view: &NamedView) -> Result<(), Error> {
     let readers = find_readers(run, &[view.stream.job()], |id| id == view.name_id()).await?;
     let Some(Reader { name, .. }) = readers.first() else { return Ok(()) };
-    if run.txn.has_protocol_25().await? {
-        return Ok(());
-    }
-    Err(has_dependents(format!(
+    let refusal = has_dependents(format!(
         "the view '{name}' reads it, and can follow a new name only once all nodes are upgraded; see `cortado nodes`"
-    )))
+    ));
+    run.txn.require_protocol_25(refusal).await
 }
 
 /// Checks that the plain views will read the same columns of a stream or a materialized view as they do now.

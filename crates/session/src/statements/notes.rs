@@ -1,21 +1,20 @@
 //! Records who has changed a definition or a grant, and moves these notes into their table.
 
 use cortado_engine::sql::{Grant, Query, RoleChange, SchemaChange, Statement, quoted};
-use cortado_protocol::catalog::{Keys, Note};
+use cortado_protocol::catalog::{CHANGES, Keys, Note};
 use cortado_sdk::{Error, requests};
 
+use crate::Run;
 use crate::system::{Packed, changes_of};
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
-use crate::transaction::notes::CHANGES;
-use crate::{Run, terms};
 
 /// The name under which a query reads the waiting notes.
 const WAITING: &str = "\0waiting";
 
 /// The note about a statement that is about to run, if it changes a definition that outlasts the session.
 pub(super) fn note_of(run: &Run<'_>, statement: &Statement) -> Option<Note> {
-    let action = statement.definition().filter(|_| run.txn.port().is_some())?.to_owned();
+    let action = statement.definition().filter(|_| run.txn.port().is_some())?;
     let names = match statement {
         Statement::Grant(Grant { names, .. })
         | Statement::Schema(SchemaChange::Drop { names, .. })
@@ -36,13 +35,7 @@ pub(super) fn note_of(run: &Run<'_>, statement: &Statement) -> Option<Note> {
         }
     };
     let (object, detail) = (names.join(", "), run.cx.script.outline(run.cx.at));
-    (!names.is_empty()).then(|| Note {
-        id: terms::random(),
-        action,
-        object,
-        detail,
-        ..Note::default()
-    })
+    (!names.is_empty()).then(|| requests::note(action, object, detail))
 }
 
 /// Lets the commit of a statement record it. A change that has needed no commit is recorded now.
@@ -51,10 +44,8 @@ pub(super) async fn record(run: &mut Run<'_>, note: Note) -> Result<(), Error> {
         run.cx.statement().is_some_and(Statement::changes_streams) || !run.txn.has_changes();
     if run.cx.is_in_block || !is_done {
         run.txn.catalog().await?.notes.push(note);
-    } else if run.txn.knows_protocol_25()
-        && let Err(error) = requests::record(&*run.txn.remote()?.port, note).await
-    {
-        run.cx.warn(&format!("the change is made, but cortado_changes may lack it: {error}"));
+    } else if let Some(warning) = requests::record(&*run.txn.remote()?.port, note).await {
+        run.cx.warn(&warning);
     }
     Ok(())
 }

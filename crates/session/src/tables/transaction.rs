@@ -55,7 +55,7 @@ pub(crate) struct TouchedKeys {
 impl CatalogTransaction {
     /// A transaction that has done nothing yet.
     #[must_use]
-    pub fn new(Listed { version, objects, names, outboxes, is_provisional }: Listed) -> Self {
+    pub fn new(Listed { version, objects, names, outboxes, is_provisional, .. }: Listed) -> Self {
         Self { version, is_provisional, objects, names, outboxes, ..Self::default() }
     }
 

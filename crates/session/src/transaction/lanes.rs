@@ -28,7 +28,7 @@ impl Transaction {
             SqlState::IN_TRANSACTION,
             "until all nodes are upgraded, a transaction can change tables or insert into one stream, and a stream takes no idempotency key; COMMIT first",
         );
-        Err(Box::pin(self.until_upgraded(refusal)).await)
+        Box::pin(self.require_outboxes(refusal)).await
     }
 
     /// Sends the events that a transaction has inserted.

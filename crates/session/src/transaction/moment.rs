@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Keys;
+use cortado_protocol::catalog::{Keys, NameId};
 use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::view::{ALL_TIMES, Snapshot, ViewId};
 use cortado_sdk::{Error, terms};
@@ -18,8 +18,7 @@ use super::Transaction;
 use crate::Listener;
 use crate::shared::{Reach, is_running};
 use crate::streams::outbox;
-
-use crate::views::named::NamedStream;
+use crate::views::named::{NamedStream, OpenView};
 use crate::views::snapshots;
 
 impl Transaction {
@@ -37,6 +36,16 @@ impl Transaction {
         let listed = self.remote()?.begin().await?;
         self.begin_at(listed);
         self.pin_cuts(streams, query).await
+    }
+
+    /// Lists the catalog for a look-up, and takes the cut of the view that it will probably read in the same round.
+    pub(crate) async fn begin_look_up(&mut self, view: &OpenView) -> Result<(), Error> {
+        if self.catalog.is_none() && self.contended.is_empty() && self.knows_protocol_25() {
+            let (listed, snapshot) = self.remote()?.begin_with(view).await?;
+            self.begin_at(listed);
+            self.sight.cut = snapshot.map(|snapshot| (view.name_id(), snapshot));
+        }
+        Ok(())
     }
 
     /// Lets all later reads of some streams see the present moment. The transaction depends on all their events.
@@ -109,6 +118,13 @@ impl Transaction {
                 .iter()
                 .all(|id| pin.views.iter().any(|view| view.id == *id && view.filling.is_none()))
         };
+        if let (Some((id, early)), [view], Reach::Keys) = (self.sight.cut.take(), views, reach)
+            && id == (NameId { stream: stream.job(), view: Some(*view) })
+            && self.pins.is_empty()
+            && has_views(&early)
+        {
+            return Ok(Some(early));
+        }
         match self.pins.get(&stream.job()) {
             Some(pin) if has_views(pin) => match reach {
                 Reach::Times(times) if !times.is_empty() && *times != ALL_TIMES => {

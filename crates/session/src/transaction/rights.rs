@@ -14,8 +14,8 @@ use cortado_sdk::Error;
 
 use super::Transaction;
 use super::attempts::Attempts;
-use crate::local;
 use crate::rights::{Access, Principal, Rights, Standing, Target};
+use crate::{local, terms};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
 const RIGHTS_BYTES: usize = 500 << 10;
@@ -78,6 +78,11 @@ impl Transaction {
             None => self.own_rights(listed).await?,
         };
         Ok(self.sight.access.insert(Access::new(rights, principal)).clone())
+    }
+
+    /// Whether the statement has asked for them, as each one does that finds a name in the catalog.
+    pub(crate) const fn has_needed_rights(&self) -> bool {
+        self.sight.access.is_some()
     }
 
     /// The object with the rights, without its content.
@@ -242,17 +247,16 @@ impl Transaction {
         let catalog = self.catalog().await?;
         catalog.read_names();
         let names = catalog.names();
-        rights.retain(catalog.objects().map(Target::from).chain(names.iter().map(Target::from)));
+        let present = catalog.objects().map(Target::from).chain(names.iter().map(Target::from));
+        rights.retain(present, terms::now());
         Ok(rights)
     }
 
     /// Gives the transaction new rights.
     pub(crate) async fn put_rights(&mut self, rights: Rights) -> Result<(), Error> {
         self.check_trusted()?;
-        if !self.has_protocol_25().await? {
-            let message = "schemas, roles and grants need protocol 25: upgrade all nodes first; see `cortado nodes`";
-            return Err(self.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await);
-        }
+        let message = "schemas, roles and grants need protocol 25: upgrade all nodes first; see `cortado nodes`";
+        self.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await?;
         let object = match self.rights_object().await? {
             Some(listed) => self.object(listed.id, &Keys::NONE).await?,
             None => {

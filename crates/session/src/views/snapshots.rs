@@ -46,7 +46,8 @@ pub(crate) async fn take(
     }
 }
 
-async fn ask(
+/// One request for a snapshot, in which views may be missing or not filled.
+pub(crate) async fn ask(
     cluster: &dyn Requests,
     stream: &NamedStream,
     wanted: &[ViewId],

@@ -46,7 +46,7 @@ pub(super) fn is_broadcast(rows: f64, other: f64, wider: impl Fn() -> f64) -> bo
 }
 
 /// The cost of a row, in numbers.
-fn width(relation: &Relation, scalars: &Scalars) -> f64 {
+pub(super) fn width(relation: &Relation, scalars: &Scalars) -> f64 {
     let columns = if scalars.program.is_corrected() { relation.columns() } else { Vec::new() };
     let cost = |column| if scalars.column_type(column).is_bytes() { TEXT } else { 1.0 };
     columns.into_iter().map(cost).sum::<f64>().max(1.0)

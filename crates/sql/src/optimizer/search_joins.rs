@@ -7,7 +7,7 @@
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::Scalars;
 
-use super::broadcast::is_broadcast;
+use super::broadcast::{is_broadcast, width};
 use super::estimate::{Origin, Statistics};
 use super::joined::{Condition, Part, condition};
 use super::tree::as_key;
@@ -17,6 +17,8 @@ const MOST_TABLES: usize = 12;
 /// The costs of a row that is broadcast, and of one that is exchanged, in rows that a join puts out.
 const BROADCAST: f64 = 4.0;
 const EXCHANGE: f64 = 3.0;
+/// A row of this [width] costs twice as much as one without columns.
+const WIDE: f64 = 8.0;
 
 /// A bit for each table.
 type Tables = usize;
@@ -42,6 +44,7 @@ struct Way {
     /// The tables on the left of its last join; none for a single table.
     left: Tables,
     rows: f64,
+    width: f64,
     cost: f64,
 }
 
@@ -64,7 +67,7 @@ pub(super) fn apply(
         return None;
     }
     let links = links_of(parts, conditions, scalars);
-    let ways = search(parts, &links, statistics)?;
+    let ways = search(parts, &links, scalars, statistics)?;
     // Two tables keep their own condition. Of more tables, each join gets one equality.
     let links = Vec::from_iter(links.into_iter().filter(|link| link.ends.len() > 2));
     let is_kept = |(node, _): &&Condition| links.iter().all(|link| !link.conditions.contains(node));
@@ -116,10 +119,16 @@ fn can_unite(one: &Link, other: &Link, scalars: &Scalars) -> bool {
 }
 
 /// The way for each set of tables that keys connect; `None` unless they connect all.
-fn search(parts: &[Part], links: &[Link], statistics: Statistics<'_>) -> Option<Vec<Option<Way>>> {
+fn search(
+    parts: &[Part],
+    links: &[Link],
+    scalars: &Scalars,
+    statistics: Statistics<'_>,
+) -> Option<Vec<Option<Way>>> {
     let mut ways: Vec<Option<Way>> = vec![None; 1 << parts.len()];
     for (at, part) in parts.iter().enumerate() {
-        ways[1 << at] = Some(Way { left: 0, rows: part.estimate.rows, cost: 0.0 });
+        let (rows, width) = (part.estimate.rows, width(&part.relation, scalars));
+        ways[1 << at] = Some(Way { left: 0, rows, width, cost: 0.0 });
     }
     for tables in (1..ways.len()).take_while(|_| !fuel::is_spent()) {
         // The first table stays on the left.
@@ -134,8 +143,8 @@ fn search(parts: &[Part], links: &[Link], statistics: Statistics<'_>) -> Option<
             let mut keys = keys.map(|ends| ends.map(|end| end.origin)).peekable();
             keys.peek()?;
             let rows = statistics.pairs_of([one.rows, other.rows], keys).max(1.0);
-            let cost = one.cost + other.cost + cost_of([one.rows, other.rows], rows);
-            Some(Way { left, rows, cost })
+            let cost = one.cost + other.cost + cost_of(one, other, rows);
+            Some(Way { left, rows, width: one.width + other.width, cost })
         };
         let best = rights.filter_map(way).min_by(|a, b| a.cost.total_cmp(&b.cost));
         ways[tables] = ways[tables].or(best);
@@ -145,11 +154,14 @@ fn search(parts: &[Part], links: &[Link], statistics: Statistics<'_>) -> Option<
 }
 
 /// The cost of a join that puts out so many rows. A Bloom filter keeps rows without a match from their exchange.
-fn cost_of([one, other]: [f64; 2], rows: f64) -> f64 {
-    let (small, large) = (one.min(other), one.max(other));
-    match is_broadcast(small, large, || 1.0) {
-        true => rows + BROADCAST * small,
-        false => rows + EXCHANGE * (small + large.min(rows)),
+fn cost_of(one: Way, other: Way, rows: f64) -> f64 {
+    let (small, large) = if one.rows <= other.rows { (one, other) } else { (other, one) };
+    let weighed = |rows: f64, width: f64| rows * (1.0 + width / WIDE);
+    let (built, joined) =
+        (weighed(small.rows, small.width), weighed(rows, one.width + other.width));
+    match is_broadcast(small.rows, large.rows, || (small.width / large.width).max(1.0)) {
+        true => joined + BROADCAST * built,
+        false => joined + EXCHANGE * (built + weighed(large.rows.min(rows), large.width)),
     }
 }
 

@@ -10,6 +10,11 @@ use super::{Fault, Scenario, Strike};
 use crate::sql::Metering;
 
 impl Scenario {
+    /// Whether a stream may refuse the events of a session for its clock.
+    pub(crate) fn has_clock_jumps(&self) -> bool {
+        self.faults.iter().any(|(_, fault)| *fault == Fault::ClockJump)
+    }
+
     /// The cluster and the faults of a seed, and writers of tables and streams as the only work.
     #[must_use]
     pub fn with_metering(seed: u64) -> Self {

@@ -7,6 +7,7 @@ use cortado_engine::sql::{self, AtSnapshot, Catalog, Parameter, StoredTable, Unp
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
+use crate::lock::lock;
 use crate::planner::Lookup;
 use crate::planner::definers::{AS, add_plain_view};
 use crate::planner::lookup::{add_cached, begin_lookup};
@@ -24,6 +25,8 @@ pub(super) struct Brief {
     pub(super) parameters: Parameters,
     /// The tables and the views that it names.
     pub(super) sources: Sources,
+    /// What the cache has had for it.
+    pub(super) known: Option<Arc<Known>>,
 }
 
 /// What a brief plan may read.
@@ -79,6 +82,10 @@ impl Run<'_> {
         let mut template = Template::new(general, is_shape, catalog, parameters.signature());
         let (key, mut sources) = (template.key(&self.txn.me()), Sources::default());
         let known = shared.briefs.get(key);
+        let last_view = known.as_ref().and_then(|known| lock(&known.view).upgrade());
+        if let Some(view) = last_view.filter(|_| scope != Scope::Step) {
+            Box::pin(self.txn.begin_look_up(&view)).await?;
+        }
         let mut names = Vec::new();
         for name in known.iter().flat_map(|known| &known.names) {
             // A view that was replaced may have read it.
@@ -102,8 +109,9 @@ impl Run<'_> {
                 Box::pin(planning).await?.filter(|_| scope.admits(&sources))
             }
         };
-        Ok(plan
-            .and_then(|plan| Some(Brief { parameters: plan.complete(parameters)?, plan, sources })))
+        Ok(plan.and_then(|plan| {
+            Some(Brief { parameters: plan.complete(parameters)?, plan, sources, known })
+        }))
     }
 
     /// Plans some work, looks up the names that are still missing, and puts the verdict into the cache.
@@ -141,7 +149,10 @@ impl Run<'_> {
             (_, Some(_)) => Verdict::Custom,
         };
         (catalog.parameters, catalog.context) = Default::default();
-        self.txn.shared().briefs.insert(key, Known { template, names, verdict });
+        self.txn
+            .shared()
+            .briefs
+            .insert(key, Known { template, names, verdict, view: Default::default() });
         Ok(plan)
     }
 

@@ -78,11 +78,8 @@ pub(crate) async fn changed_stream(
 
 /// Checks that the cluster has what a clause needs on a stream.
 pub(super) async fn check_upgraded(txn: &Transaction, clause: &str) -> Result<(), Error> {
-    if txn.has_outboxes() {
-        return Ok(());
-    }
     let message = format!("{clause} works on a stream once all nodes are upgraded");
-    Err(txn.until_upgraded(Error::coded(SqlState::UNSUPPORTED, message)).await)
+    txn.require_outboxes(Error::coded(SqlState::UNSUPPORTED, message)).await
 }
 
 /// The catalog names the newest schema set of a stream with an open outbox, so most statements need no request for it.

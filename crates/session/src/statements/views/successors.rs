@@ -142,13 +142,10 @@ pub(super) async fn has_retired(port: &dyn Port, view: &NamedView) -> Result<boo
 }
 
 async fn require_protocol_25(txn: &Transaction, view: &NamedView) -> Result<(), Error> {
-    if txn.has_protocol_25().await? {
-        return Ok(());
-    }
     let message = format!(
         "this change could lose what the view '{}' keeps of retired events, until all nodes speak protocol 25: \
          finish the upgrade first; see `cortado nodes`",
         view.name()
     );
-    Err(Error::coded(SqlState::UNSUPPORTED, message))
+    txn.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await
 }

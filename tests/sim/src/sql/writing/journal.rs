@@ -200,7 +200,9 @@ impl Journal {
     pub(super) fn list(&mut self, asked_at: Duration, objects: &[Object]) -> Result<(), String> {
         self.listed.clear();
         // The loaders have a history of their own.
-        let own = objects.iter().filter(|object| [OWNER, "(changes)"].contains(&&*object.owner));
+        let own = objects.iter().filter(|object| {
+            [OWNER, cortado_protocol::catalog::CHANGES.0].contains(&&*object.owner)
+        });
         for content in own.flat_map(|object| &object.content) {
             self.listed.extend(content.parts.iter().map(|part| (part.id, part.blocks)));
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));

@@ -28,7 +28,7 @@ use super::serial::Effect;
 use super::tables::{Action, FILE};
 use super::transactions::{Attempt, Manner};
 use crate::hosted::{Connection, Hosted, Machine, SessionPort, elapsed};
-use crate::scenario::{Fault, Scenario};
+use crate::scenario::Scenario;
 
 /// The longest pause between two transactions.
 const PAUSE: Duration = Duration::from_millis(400);
@@ -231,7 +231,7 @@ impl Writer {
 
     /// Adds what an attempt has seen to the history.
     fn record(&self, mut attempt: Attempt, mut keyed: Option<&mut Keyed>) -> Result<(), String> {
-        if self.has_wrong_clocks() {
+        if self.scenario.has_clock_jumps() {
             attempt.excuse_refusal();
         }
         let journal = &mut *self.journal.borrow_mut();
@@ -254,14 +254,10 @@ impl Writer {
         changes.cancelled += usize::from(error.code() == SqlState::CANCELLED);
         match error.code() {
             // `COMMIT` has refused events. A clock may stay wrong for good.
-            SqlState::INVALID_ARGUMENT if self.has_wrong_clocks() => Ok(true),
+            SqlState::INVALID_ARGUMENT if self.scenario.has_clock_jumps() => Ok(true),
             _ if error.is_stale() || self.may_pass(error) => Ok(false),
             code => Err(format!("{error} ({code}), in {intent:?}")),
         }
-    }
-
-    fn has_wrong_clocks(&self) -> bool {
-        self.scenario.faults.iter().any(|(_, fault)| *fault == Fault::ClockJump)
     }
 
     /// Whether the faults of the scenario explain an error.
