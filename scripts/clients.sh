@@ -30,7 +30,8 @@ fi
 # Debian keeps the server's programs out of the PATH.
 PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
 packages=(duckdb==2.0.1 'psycopg[binary]==3.3.11' 'psycopg2-binary==2.9.*' 'asyncpg==0.32.*' 'pytest==9.*'
-    'sqlalchemy==2.1.*' 'pandas==3.1.*' 'polars==2.2.*' 'pyarrow==27.*' 'adbc-driver-postgresql==1.13.*' 'connectorx==0.4.*')
+    'sqlalchemy==2.1.*' 'pandas==3.1.*' 'polars==2.2.*' 'pyarrow==27.*' 'adbc-driver-postgresql==1.13.*' 'connectorx==0.4.*'
+    'dbt-core==1.11.*' 'dbt-postgres==1.11.*' 'django==5.2.*' 'alembic==1.20.*')
 if ! command -v initdb >/dev/null || ! venv=$(scripts/python.sh "${packages[@]}"); then
     echo "skipped: PostgreSQL and its drivers can't be had here (initdb, Python with venv, and PyPI)"
     exit 0

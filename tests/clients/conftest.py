@@ -21,6 +21,20 @@ def first_host(url: str) -> str:
     return re.sub(",[^/]*", "", url)
 
 
+def outcomes(url, statements):
+    """Each statement with its sorted rows, its count or its SQLSTATE."""
+
+    def outcome(statement):
+        try:
+            cursor = connection.execute(statement)
+        except psycopg.Error as error:
+            return error.sqlstate
+        return sorted(cursor.fetchall(), key=repr) if cursor.description else cursor.rowcount
+
+    with psycopg.connect(url, autocommit=True) as connection:
+        return [(statement, outcome(statement)) for statement in statements]
+
+
 class Cluster:
     def __init__(self, folder):
         self.folder = folder
@@ -60,9 +74,18 @@ def own_cluster(tmp_path):
 
 
 @pytest.fixture(scope="session")
-def postgres():
+def postgres_server():
     with engines.postgres_server(Path(shutil.which("initdb")).parent) as url:
         yield url
+
+
+@pytest.fixture
+def postgres(postgres_server):
+    """An empty database."""
+    name = f"d{uuid.uuid4().hex[:8]}"
+    with psycopg.connect(postgres_server, autocommit=True) as connection:
+        connection.execute(f"CREATE DATABASE {name}")
+    return f"{postgres_server.rpartition('/')[0]}/{name}"
 
 
 @pytest.fixture
@@ -73,13 +96,13 @@ def url(cluster):
 @pytest.fixture
 def alike(url, postgres):
     """Checks that a function of a URL gives the same for both servers."""
-    with psycopg.connect(postgres) as connection:
-        connection.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
 
     def check(use):
         expected = list(use(postgres))
         assert expected
-        assert list(use(url)) == expected
+        pairs = zip(use(url), expected, strict=True)
+        differences = [f"{own}\nPostgreSQL: {other}" for own, other in pairs if own != other]
+        assert not differences, "\n".join(differences)
 
     return check
 

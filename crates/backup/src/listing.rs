@@ -11,7 +11,7 @@ use cortado_session::Session;
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
 use crate::index::{File, Index, Stream};
-use crate::selection::{Item, Selection};
+use crate::selection::{Item, Selection, retain_with_companions};
 
 /// How often a round lists the cluster while its tables change.
 const LISTINGS: usize = 8;
@@ -43,13 +43,12 @@ async fn list_once(
         is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
         ..Index::default()
     };
-    let (objects, names) = session.pin().await?;
+    let (mut objects, names) = session.pin().await?;
     let items =
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item));
     selection.check("the cluster", &Vec::from_iter(items.filter(|item| !item.is_hidden())))?;
-    for object in
-        objects.iter().filter(|object| object.exists && selection.has(&Item::of_object(object)))
-    {
+    retain_with_companions(&mut objects, |item| selection.has(&item));
+    for object in objects.iter().filter(|object| object.exists) {
         index.objects.push(session.export(object).await?);
     }
     for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {

@@ -18,7 +18,7 @@ use serde::Serialize;
 use crate::entries;
 use crate::index::{DATA, File, Index, Stream, Summary};
 use crate::repository::{AT_ONCE, Repository, Watcher};
-use crate::selection::{Item, Selection, some_of};
+use crate::selection::{Item, Selection, retain_with_companions, some_of};
 
 /// Entries of one file that are under way at the same time.
 const ENTRIES_AT_ONCE: usize = 8;
@@ -145,7 +145,7 @@ fn narrow(
         taken.extend((is_selected && !is_free).then_some(item));
         is_selected && is_free
     };
-    index.objects.retain(|object| stays(Item::of_object(object)));
+    retain_with_companions(&mut index.objects, &mut stays);
     index.streams.retain(|stream| stays(stream.item()));
     taken
 }
@@ -220,9 +220,11 @@ async fn give_names(
         for part in object.content.iter_mut().flat_map(|content| &mut content.parts) {
             part.id = ids[&part.id];
         }
-        follow_restore(object, &ids)?;
     }
     ids.extend(new_objects);
+    for object in &mut index.objects {
+        follow_restore(object, &ids)?.iter().for_each(|warning| watcher.warn(warning));
+    }
     let Some(Rights { object, schemas }) = &rights else {
         return name_objects(cluster, session, index, &ids).await;
     };

@@ -5,6 +5,7 @@ use std::fmt;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object, RIGHTS, schema_of};
 use cortado_sdk::Error;
+use cortado_session::tables::table_of_companion;
 use cortado_session::{Kind, snapshot_name};
 use serde::{Serialize, Serializer};
 
@@ -22,6 +23,18 @@ pub struct Item {
     /// Whether it is a stream of an admin. All admins share these names.
     #[serde(skip)]
     is_shared: bool,
+}
+
+/// Keeps the objects whose items are wanted. An index or a counter goes with its table.
+pub(crate) fn retain_with_companions(
+    objects: &mut Vec<Object>,
+    mut is_wanted: impl FnMut(Item) -> bool,
+) {
+    objects.retain(|object| {
+        table_of_companion(object).is_some() || is_wanted(Item::of_object(object))
+    });
+    let kept = std::collections::BTreeSet::from_iter(objects.iter().map(|object| object.id));
+    objects.retain(|object| table_of_companion(object).is_none_or(|table| kept.contains(&table)));
 }
 
 fn as_text<S: Serializer>(kind: &Kind, serializer: S) -> Result<S::Ok, S::Error> {

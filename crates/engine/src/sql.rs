@@ -16,10 +16,11 @@ pub use cortado_logical::{
 
 pub use cortado_sql::{
     Assigned, Assignment, AtSnapshot, CHANGED_BY, CURRENT_USER, Catalog, Change, CopyFormat,
-    CopyOptions, DATABASE, Description, Destination, Discarded, EVERYONE, Grant, Granted, INPUT,
-    Insert, Lifetime, NamedQuery, NewStream, NewTable, NewView, OUTLINE_BYTES, OWN_SCHEMA,
-    OnCommit, OnConflict, Optimizer, Origin, PUBLIC, Parameter, Place, Privileges, Query,
-    RESULT_FILE, Returning, RoleChange, SchemaChange, Setting, Shown, SqlError, Statement,
+    CopyOptions, DATABASE, Description, Destination, Discarded, EVERYONE, Generated, Grant,
+    Granted, INPUT, IndexKind, Insert, Lifetime, NamedQuery, NewForeignKey, NewIndex, NewStream,
+    NewTable, NewView, Numbering, OUTLINE_BYTES, OWN_SCHEMA, OnCommit, OnConflict, Optimizer,
+    Origin, PUBLIC, Parameter, Place, Privileges, Query, RESULT_FILE, ReferenceRules,
+    ReferentialAction, Returning, RoleChange, SchemaChange, Setting, Shown, SqlError, Statement,
     StreamChange, StreamColumn, StreamTarget, TABLE_FILE, TEMPORARY, TableChange, Target,
     TargetColumn, Unprepared, Variables, ViewChange, With, WithPart, Work, Write, add_check,
     bytes_beside_rows, describe, function_names, outline, parameters_in, parse, quoted, respelled,

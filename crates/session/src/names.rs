@@ -153,7 +153,7 @@ pub(crate) async fn take_name(txn: &mut Transaction, name: &str) -> Result<Vec<S
     {
         return Err(Error::being_created(&old));
     }
-    txn.catalog().await?.remove(old.id);
+    txn.drop_alone(old.id).await?;
     Ok(vec![old.full_name()])
 }
 
@@ -223,7 +223,7 @@ pub(crate) async fn check_target(run: &mut Run<'_>, target: Target<'_>) -> Resul
     let needed = match run.cx.statement() {
         Some(Statement::Insert(insert) | Statement::CopyIn(insert, _)) => insert.privileges(),
         Some(Statement::Change(change)) => change.privileges(),
-        Some(Statement::Truncate(_)) => Privileges::TRUNCATE,
+        Some(Statement::Truncate { .. }) => Privileges::TRUNCATE,
         // Each of its parts is checked.
         Some(Statement::With(_)) => Privileges::NONE,
         Some(other) if other.definition().is_some() => {
@@ -301,13 +301,10 @@ pub(crate) fn check_free_temporary(txn: &Transaction, name: &str) -> Result<(), 
     txn.temporary().named(name).map_or(Ok(()), taken)
 }
 
-/// Drops the temporary table with a name. Returns whether there was one.
-pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<bool, Error> {
-    let Some(id) = txn.temporary().named(name).map(|table| table.id) else {
-        return Ok(false);
-    };
-    txn.catalog().await?.remove(id);
-    Ok(true)
+/// Drops the temporary table with a name, if there is one.
+pub(crate) async fn drop_temporary(txn: &mut Transaction, name: &str) -> Result<(), Error> {
+    let Some(id) = txn.temporary().named(name).map(|table| table.id) else { return Ok(()) };
+    txn.drop_alone(id).await
 }
 
 /// The table that a statement changes. The transaction depends on these of its rows.

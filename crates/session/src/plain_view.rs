@@ -26,6 +26,9 @@ pub(crate) struct PlainView {
     /// has made lacks them until it is pinned.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) pins: BTreeMap<String, NameId>,
+    /// Like those of a table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) comments: Vec<(u16, String)>,
 }
 
 impl PlainView {
@@ -45,11 +48,15 @@ pub(crate) const fn have_one_origin(one: JobId, other: JobId) -> bool {
     one.0 & KEPT_BITS == other.0 & KEPT_BITS
 }
 
-/// If an object is a plain view, lets it read the streams that are restored with it, which have these new ids.
+/// Lets a plain view read the streams that are restored with it, and a table find its indexes and its referenced tables.
+/// All of these have new ids. Returns warnings.
 ///
 /// # Errors
 /// [`Error::Incomplete`] if its definition can't be read.
-pub fn follow_restore(object: &mut Object, ids: &BTreeMap<JobId, JobId>) -> Result<(), Error> {
+pub fn follow_restore(
+    object: &mut Object,
+    ids: &BTreeMap<JobId, JobId>,
+) -> Result<Vec<String>, Error> {
     if object.kind == ObjectKind::View {
         let mut view: PlainView = definition_of(object)?;
         for pin in view.pins.values_mut() {
@@ -57,7 +64,14 @@ pub fn follow_restore(object: &mut Object, ids: &BTreeMap<JobId, JobId>) -> Resu
         }
         object.content = Some(view.content());
     }
-    Ok(())
+    let lost = crate::tables::follow_table(object, ids).into_iter();
+    let warning = |key| {
+        format!(
+            "the table '{}' is restored without its foreign key \"{key}\", whose table is not restored with it",
+            object.name
+        )
+    };
+    Ok(lost.map(warning).collect())
 }
 
 #[cfg(test)]
@@ -80,7 +94,11 @@ mod tests {
             ..NamedQuery::default()
         };
         let pin = NameId { stream: JobId::v7(1, 2), view: Some(ViewId(3)) };
-        let view = PlainView { query: query.clone(), pins: [("total".into(), pin)].into() };
+        let view = PlainView {
+            query: query.clone(),
+            pins: [("total".into(), pin)].into(),
+            comments: Vec::new(),
+        };
         let text = view.content().definition;
         assert_eq!(serde_json::from_str::<PlainView>(&text).unwrap(), view);
         assert_eq!(serde_json::from_str::<NamedQuery>(&text).unwrap(), query);

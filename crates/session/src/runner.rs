@@ -5,6 +5,7 @@ pub(crate) mod copies;
 pub(crate) mod jobs;
 mod kept;
 mod misfits;
+pub(crate) mod numbers;
 mod placement;
 pub(crate) mod ready;
 pub(crate) mod staleness;
@@ -41,6 +42,7 @@ pub(crate) struct Runner {
     /// Whether statements leave kept results.
     keeps: bool,
     intake: Intake,
+    pub(crate) numbers: numbers::Numbers,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
 }
@@ -73,7 +75,13 @@ struct OwnLoad {
 
 impl Runner {
     pub(crate) fn new(planner: Planner) -> Self {
-        Self { planner, keeps: true, intake: Intake::default(), own_load: None }
+        Self {
+            planner,
+            keeps: true,
+            intake: Intake::default(),
+            numbers: Default::default(),
+            own_load: None,
+        }
     }
 
     pub(crate) const fn planner(&mut self) -> &mut Planner {
@@ -91,6 +99,7 @@ impl Runner {
     /// Begins a statement, or begins it again, with what it has taken in so far.
     pub(crate) fn begin_statement(&mut self, intake: Intake) {
         (self.intake, self.own_load) = (intake, None);
+        self.numbers.begin_attempt();
     }
 }
 

@@ -173,8 +173,8 @@ impl Shared {
         self.queues.get_or_default((caller.clone(), subject.clone()))
     }
 
-    /// The writer that merges the small parts of a table has this lock.
-    pub(crate) fn merge_of(&self, table: JobId) -> Arc<tokio::sync::Mutex<()>> {
+    /// The writer that merges the small parts of a table, or takes numbers of a counter, has this lock.
+    pub(crate) fn turn_of(&self, table: JobId) -> Arc<tokio::sync::Mutex<()>> {
         self.merges.get_or_default(table)
     }
 

@@ -2,6 +2,7 @@
 //! its session.
 
 mod checks;
+mod comments;
 mod dependents;
 pub(crate) mod description;
 mod grants;
@@ -25,8 +26,9 @@ use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
 
+use self::comments::comment;
 use self::grants::change_grants;
-use self::indexes::{analyze, create_index, drop_index};
+use self::indexes::{analyze, create_index, drop_index, rename_index};
 use self::notes::{note_of, record};
 use self::plain_views::{create_plain_view, drop_objects};
 use self::qualifying::qualify;
@@ -46,6 +48,7 @@ use self::streams::warnings::{acknowledge_stream, acknowledge_view};
 use self::streams::{alter_stream, create_stream, drop_stream, show_streams};
 use self::tables::alter::alter_table;
 use self::tables::insert::{create_table, insert_rows};
+use self::tables::integrity::check_suspects;
 use self::tables::returning::refuse_returning;
 use self::tables::update::{change_rows, truncate};
 use self::views::alter::alter_view;
@@ -63,6 +66,9 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
         .with(StatementContext { qualified: qualified.as_ref().or(run.cx.qualified), ..run.cx });
     let note = run.cx.statement().and_then(|statement| note_of(run, statement));
     let answer = dispatch(run).await?;
+    if run.txn.has_suspects() {
+        Box::pin(check_suspects(run, run.cx.is_in_block)).await?;
+    }
     if let Some(note) = note.filter(|_| !matches!(answer, Answer::Unchanged)) {
         Box::pin(record(run, note)).await?;
     }
@@ -127,11 +133,13 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
             }
         }
         Statement::With(with) => Box::pin(run_with(run, with, execute_part)).await,
-        Statement::Truncate(names) => truncate(run, names).await,
+        Statement::Truncate { names, restarts, cascade } => {
+            Box::pin(truncate(run, names, *restarts, *cascade)).await
+        }
 
         Statement::CreateTable(new) => create_table(run, new).await,
         Statement::AlterTable { name, if_exists, changes } => {
-            alter_table(run, name, *if_exists, changes).await
+            Box::pin(alter_table(run, name, *if_exists, changes)).await
         }
         Statement::CreateQuery { name, if_not_exists, replaces, columns, query } => {
             match make_room(run, ObjectKind::View, name, *if_not_exists, *replaces).await? {
@@ -142,8 +150,22 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         Statement::Drop { kind, names, if_exists, cascade } => {
             drop_objects(run, *kind, names, *if_exists, *cascade).await
         }
-        Statement::CreateIndex(indexed) => create_index(run, indexed).await,
-        Statement::DropIndex { if_exists } => drop_index(run.cx, *if_exists),
+        Statement::CreateIndex { name, index, if_not_exists, query } => {
+            Box::pin(create_index(run, name, index, *if_not_exists, query)).await
+        }
+        Statement::DropIndex { names, if_exists, cascade } => {
+            Box::pin(drop_index(run, names, *if_exists, *cascade)).await
+        }
+        Statement::RenameIndex { name, if_exists, to } => {
+            Box::pin(rename_index(run, name, *if_exists, to)).await
+        }
+        Statement::Comment { name, column, text } => {
+            Box::pin(comment(run, name, column.as_deref(), text.as_ref())).await
+        }
+        Statement::SetConstraints { names, are_deferred } => {
+            run.txn.catalog().await?.deferrals.set(names, *are_deferred);
+            Ok(Answer::Set)
+        }
         Statement::Analyze(tables) => analyze(run, tables).await,
 
         Statement::CreateStream(new) => create_stream(run, new).await,

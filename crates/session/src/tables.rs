@@ -4,15 +4,20 @@
 //! The transaction then gives the commit.
 
 pub mod compaction;
+mod deferrals;
+pub(crate) mod delta;
+pub(crate) mod extras;
+pub(crate) mod key_steps;
 mod steps;
 mod table;
 mod temporary;
 mod transaction;
 
+pub use self::extras::{Extras, table_of_companion};
 pub use self::steps::Step;
 pub(crate) use self::steps::clauses_of;
-pub(crate) use self::table::definition_of;
 pub use self::table::{ParsedDefinition, Table};
+pub(crate) use self::table::{definition_of, extras_of, follow_table};
 pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::CatalogTransaction;
 pub(crate) use self::transaction::TouchedKeys;

@@ -8,6 +8,7 @@ mod events;
 mod grouped;
 mod keys;
 mod lanes;
+pub(crate) mod links;
 mod moment;
 mod names;
 mod notes;

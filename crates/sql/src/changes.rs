@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
 
+use crate::constraints::{Generated, NewForeignKey, NewIndex, Numbering};
 use crate::grants::Privileges;
 use crate::query::{Query, quoted};
 use crate::syntax;
@@ -25,6 +26,8 @@ pub struct NewTable {
     pub constraints: Vec<Constraints>,
     /// The `CHECK` constraints in that list.
     pub checks: Vec<Check>,
+    /// Its other constraints, which the table gets once it exists.
+    pub later: Vec<TableChange>,
     /// `None` unless the table is temporary.
     pub temporary: Option<OnCommit>,
 }
@@ -83,6 +86,8 @@ pub struct Insert {
     pub columns: Vec<String>,
     /// Whether the columns of the query say that by their names.
     pub by_name: bool,
+    /// Whether it says `OVERRIDING SYSTEM VALUE`.
+    pub overrides: bool,
     /// The rows; `None` for `DEFAULT VALUES`.
     pub query: Option<Query>,
     /// The same rows as several short queries, if they are a long list of `VALUES`.
@@ -103,7 +108,9 @@ impl Insert {
             Some(conflict) if !conflict.assignments.is_empty() => {
                 Privileges::INSERT | Privileges::UPDATE | Privileges::SELECT
             }
-            Some(conflict) if !conflict.key.is_empty() => Privileges::INSERT | Privileges::SELECT,
+            Some(conflict) if !conflict.key.is_empty() || conflict.constraint.is_some() => {
+                Privileges::INSERT | Privileges::SELECT
+            }
             _ if self.returning.is_some() => Privileges::INSERT | Privileges::SELECT,
             _ => Privileges::INSERT,
         }
@@ -138,6 +145,9 @@ impl WholeRows {
 pub struct OnConflict {
     /// The columns of the key, if they are named.
     pub key: Vec<String>,
+    /// The name of that key, after `ON CONSTRAINT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub constraint: Option<String>,
     /// Empty for `DO NOTHING`.
     pub assignments: Vec<Assignment>,
     /// Its `WHERE`.
@@ -209,6 +219,8 @@ pub enum TableChange {
         constraints: Constraints,
         /// Its `CHECK` constraints.
         checks: Vec<Check>,
+        /// Its other constraints.
+        later: Vec<Self>,
         /// Whether a column of this name is left as it is.
         if_not_exists: bool,
     },
@@ -218,6 +230,8 @@ pub enum TableChange {
         column: String,
         /// Whether it may be missing.
         if_exists: bool,
+        /// Whether the foreign keys that reference it are dropped, too.
+        cascade: bool,
     },
     /// `RENAME COLUMN`.
     RenameColumn {
@@ -230,14 +244,53 @@ pub enum TableChange {
     Rename(String),
     /// `ADD PRIMARY KEY`, with its columns.
     AddKey(Vec<String>),
+    /// The name of the primary key.
+    NameKey(String),
+    /// `ADD UNIQUE`.
+    AddIndex(NewIndex),
+    /// `ADD FOREIGN KEY`.
+    AddForeignKey(NewForeignKey),
+    /// `RENAME CONSTRAINT`, with both names.
+    RenameConstraint(String, String),
+    /// `ALTER COLUMN … TYPE`.
+    Type {
+        /// It has this column with its new type, and no rows.
+        query: Query,
+        /// What follows `USING`.
+        using: Option<String>,
+    },
+    /// `ALTER COLUMN … ADD GENERATED`, or the same for a new column.
+    AddIdentity {
+        /// The column.
+        column: String,
+        /// Its numbers.
+        numbering: Numbering,
+        /// Whether the present rows get numbers.
+        is_new: bool,
+    },
+    /// `ALTER COLUMN … DROP IDENTITY`.
+    DropIdentity {
+        /// The column.
+        column: String,
+        /// Whether it may have none.
+        if_exists: bool,
+    },
+    /// `ALTER COLUMN … SET GENERATED`.
+    SetGenerated(String, Generated),
+    /// `ALTER COLUMN … RESTART`, maybe with the next number.
+    Restart(String, Option<i64>),
+    /// A clause that only tunes PostgreSQL's storage.
+    Tuning,
     /// `ADD CHECK`.
     AddCheck(Check),
     /// `DROP CONSTRAINT`.
-    DropCheck {
+    DropConstraint {
         /// The constraint.
         name: String,
         /// Whether it may be missing.
         if_exists: bool,
+        /// Whether the foreign keys that need it are dropped, too.
+        cascade: bool,
     },
     /// `ALTER COLUMN … SET DEFAULT`, or without a value `DROP DEFAULT`.
     Default(Assignment),

@@ -7,6 +7,7 @@ pub mod binder;
 mod catalog;
 mod changes;
 mod checks;
+mod constraints;
 mod cursor;
 mod definitions;
 mod description;
@@ -37,6 +38,9 @@ pub use self::changes::{
     Returning, TableChange, WholeRows,
 };
 pub use self::checks::{add_check, respelled};
+pub use self::constraints::{
+    Generated, IndexKind, NewForeignKey, NewIndex, Numbering, ReferenceRules, ReferentialAction,
+};
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
 };

@@ -1,5 +1,6 @@
 //! Cuts a script into statements, and finds the query of each.
 
+mod constraints;
 mod copying;
 mod cursors;
 mod grants;
@@ -23,6 +24,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
 use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, Returning, TableChange};
+use crate::constraints::NewIndex;
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::grants::{Destination, Grant, RoleChange, SchemaChange};
@@ -63,8 +65,15 @@ pub enum Statement {
     Change(Change),
     /// A statement with changes inside its `WITH`, or a change behind `WITH`.
     With(Box<With>),
-    /// `TRUNCATE` of these tables.
-    Truncate(Vec<String>),
+    /// `TRUNCATE`.
+    Truncate {
+        /// The tables.
+        names: Vec<String>,
+        /// Whether it says `RESTART IDENTITY`.
+        restarts: bool,
+        /// Whether it also takes the tables that reference them.
+        cascade: bool,
+    },
     /// `ALTER TABLE name …`.
     AlterTable {
         /// The table.
@@ -102,12 +111,50 @@ pub enum Statement {
     ShowCreate(Shown, String),
     /// `VACUUM` of one table, or of all.
     Vacuum(Option<String>),
-    /// `CREATE INDEX`, as a query that names its table and its columns.
-    CreateIndex(Query),
+    /// `CREATE INDEX`.
+    CreateIndex {
+        /// The table.
+        name: String,
+        /// The index.
+        index: NewIndex,
+        /// Whether an index of its name is left as it is.
+        if_not_exists: bool,
+        /// A query with all that it names.
+        query: Query,
+    },
     /// `DROP INDEX`.
     DropIndex {
+        /// The indexes.
+        names: Vec<String>,
+        /// Whether they may be missing.
+        if_exists: bool,
+        /// Whether the foreign keys that need them are dropped, too.
+        cascade: bool,
+    },
+    /// `ALTER INDEX name RENAME TO …`.
+    RenameIndex {
+        /// The index.
+        name: String,
         /// Whether it may be missing.
         if_exists: bool,
+        /// Its new name.
+        to: String,
+    },
+    /// `COMMENT ON` a table, a plain view or one of their columns.
+    Comment {
+        /// The table or the view.
+        name: String,
+        /// The column.
+        column: Option<String>,
+        /// `None` removes the comment.
+        text: Option<String>,
+    },
+    /// `SET CONSTRAINTS`.
+    SetConstraints {
+        /// Empty for `ALL`.
+        names: Vec<String>,
+        /// Whether they are checked at the commit.
+        are_deferred: bool,
     },
     /// `ANALYZE`, with such a query for each table.
     Analyze(Vec<Query>),
@@ -345,6 +392,7 @@ impl Statement {
                     | Self::Discard(_)
                     | Self::DiscardTemporary
                     | Self::Analyze(_)
+                    | Self::SetConstraints { .. }
                     | Self::Savepoint(_)
                     | Self::Release(_)
                     | Self::RollbackTo(_)
@@ -362,6 +410,10 @@ impl Statement {
             Self::CreateTable(_) => "CREATE TABLE",
             Self::AlterTable { .. } | Self::Relocate { kind: Shown::Table, .. } => "ALTER TABLE",
             Self::Drop { kind: ObjectKind::Table, .. } => "DROP TABLE",
+            Self::CreateIndex { .. } => "CREATE INDEX",
+            Self::DropIndex { .. } => "DROP INDEX",
+            Self::RenameIndex { .. } => "ALTER INDEX",
+            Self::Comment { .. } => "COMMENT",
             Self::CreateQuery { .. } => "CREATE VIEW",
             Self::Relocate { kind: Shown::View, .. } => "ALTER VIEW",
             Self::Drop { .. } => "DROP VIEW",
@@ -554,6 +606,8 @@ impl<'s> Reader<'s> {
         } else if let Some(statement) = self.about_grants()? {
             statement
         } else if let Some(statement) = self.about_tables()? {
+            statement
+        } else if let Some(statement) = self.about_constraints()? {
             statement
         } else if let Some(statement) = self.about_snapshots()? {
             statement

@@ -90,6 +90,9 @@ pub struct CatalogObject {
     /// Whether its name alone means something else, because of the search path.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_schema: bool,
+    /// The comments on a relation, under 0, and on its columns, under their numbers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comments: Vec<(u16, String)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

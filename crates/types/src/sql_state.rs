@@ -19,6 +19,7 @@ impl SqlState {
     pub const OUT_OF_RANGE: Self = Self(*b"22003");
     pub const INVALID_TIME: Self = Self(*b"22007");
     pub const TIME_OVERFLOW: Self = Self(*b"22008");
+    pub const SEQUENCE_LIMIT: Self = Self(*b"2200H");
     pub const DIVISION_BY_ZERO: Self = Self(*b"22012");
     pub const ENCODING: Self = Self(*b"22021");
     pub const INVALID_ARGUMENT: Self = Self(*b"22023");
@@ -28,6 +29,7 @@ impl SqlState {
     /// A value of a file contradicts the type that was guessed for its column.
     pub const WRONG_GUESS: Self = Self(*b"22P04");
     pub const NOT_NULL: Self = Self(*b"23502");
+    pub const FOREIGN_KEY: Self = Self(*b"23503");
     pub const UNIQUE: Self = Self(*b"23505");
     pub const CHECK: Self = Self(*b"23514");
     pub const IN_TRANSACTION: Self = Self(*b"25001");
@@ -57,8 +59,10 @@ impl SqlState {
     pub const GROUPING: Self = Self(*b"42803");
     pub const TYPE_MISMATCH: Self = Self(*b"42804");
     pub const WRONG_KIND: Self = Self(*b"42809");
+    pub const INVALID_FOREIGN_KEY: Self = Self(*b"42830");
     pub const CANNOT_CAST: Self = Self(*b"42846");
     pub const UNDEFINED_FUNCTION: Self = Self(*b"42883");
+    pub const GENERATED_ALWAYS: Self = Self(*b"428C9");
     pub const RESERVED_NAME: Self = Self(*b"42939");
     pub const UNDEFINED_TABLE: Self = Self(*b"42P01");
     pub const UNDEFINED_PARAMETER: Self = Self(*b"42P02");

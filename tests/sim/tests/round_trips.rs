@@ -39,7 +39,8 @@ fn a_total() {
 #[test]
 fn a_total_through_a_plain_view() {
     let views = "CREATE MATERIALIZED VIEW totals AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL;
-                 CREATE VIEW costs AS FROM totals;";
+                 CREATE VIEW costs AS FROM totals;
+                 SELECT sum(cost) FROM costs WHERE subject = 'first';";
     let total = "SELECT sum(cost) FROM costs WHERE subject = 'customer #'";
     assert_takes_at_most_after(&[SETUP, views].concat(), 3, total);
 }

@@ -249,8 +249,8 @@ fn a_script_that_is_too_long_for_a_node_is_refused_with_its_limit() {
     gateway.sql("GRANT USAGE ON SCHEMA billing TO finance; GRANT ALL ON billing.prices TO finance");
     let (file, prices) = (finance.profile.join("long.sql"), "SELECT count(*) FROM billing.prices");
     let (rows, before) = (format!("('{}', 1), ", "x".repeat(1 << 10)), finance.sql(prices));
-    let insert = format!("INSERT INTO billing.prices VALUES {}('y', 1)", rows.repeat(20 << 10));
-    std::fs::write(&file, insert).unwrap();
+    let insert = format!("INSERT INTO billing.prices VALUES {}('y', 1);", rows.repeat(10 << 10));
+    std::fs::write(&file, insert.repeat(2)).unwrap();
     let said = finance.command(&["sql", "-f", file.to_str().unwrap()]).run();
     assert!(said.stderr.contains("at most 20 MiB of a script"), "{}", said.stderr);
     assert_eq!(finance.sql(prices), before);

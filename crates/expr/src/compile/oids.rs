@@ -171,6 +171,29 @@ impl Compiler<'_> {
         self.looked_up(oid, texts.collect(), [Element::Int, Element::Text])
     }
 
+    /// The comment on a relation, or on one of its columns.
+    pub(crate) fn comment(
+        &mut self,
+        name: &str,
+        [relation]: [&Expr; 1],
+        column: Option<&Expr>,
+    ) -> Compiled {
+        let oid = self.expression(relation).and_then(|node| self.oid("regclass", node))?;
+        let (bits, none) = (self.integer(u16::BITS), self.integer(0));
+        let column = column.map_or(Ok(none), |column| self.expression(column))?;
+        let high = self.invoke_as(name, "int8shl", &[oid, bits])?;
+        let key = self.invoke_as(name, "int8or", &[high, column])?;
+        let objects = self.objects(name, ObjectKind::Relation)?;
+        let texts = objects.iter().flat_map(|(oid, object)| {
+            let key = move |column: u16| oid << u16::BITS | i64::from(column);
+            object
+                .comments
+                .iter()
+                .map(move |(column, text)| (key(*column).into(), (&**text).into()))
+        });
+        self.looked_up(key, texts.collect(), [Element::Int, Element::Text])
+    }
+
     pub(crate) fn size(&mut self, name: &str, [table]: [&Expr; 1]) -> Compiled {
         let oid = self.expression(table).and_then(|node| self.oid("regclass", node))?;
         let sizes = self

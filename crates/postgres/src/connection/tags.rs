@@ -32,9 +32,8 @@ pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
             return format!("SELECT {rows}");
         }
         other if let Some(words) = other.definition() => words,
-        Statement::Truncate(_) => "TRUNCATE TABLE",
-        Statement::CreateIndex(_) => "CREATE INDEX",
-        Statement::DropIndex { .. } => "DROP INDEX",
+        Statement::Truncate { .. } => "TRUNCATE TABLE",
+        Statement::SetConstraints { .. } => "SET CONSTRAINTS",
         Statement::Analyze(_) => "ANALYZE",
         Statement::Vacuum(_) => "VACUUM",
         Statement::Begin { .. } => "BEGIN",

@@ -55,10 +55,11 @@ pub(crate) async fn resolve_plain_view(
 
 async fn resolve(
     txn: &mut Transaction,
-    PlainView { query, pins }: PlainView,
+    PlainView { query, pins, .. }: PlainView,
 ) -> Result<Resolved, Error> {
     let is_moved = |(written, source): &(&String, &String)| {
-        schema_of(source).is_some_and(|schema| !schema.starts_with("pg_"))
+        let is_renamed = written.rsplit([':', '.']).next() != source.rsplit([':', '.']).next();
+        (is_renamed || schema_of(source).is_some_and(|schema| !schema.starts_with("pg_")))
             && written != source
             && !pins.contains_key(*written)
             && AtSnapshot::of(source).is_none()

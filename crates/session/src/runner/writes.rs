@@ -33,7 +33,7 @@ impl Run<'_> {
     pub(crate) async fn write(
         &mut self,
         table: &mut Table,
-        Step { mut write, sources, searched }: Step,
+        Step { mut write, sources, searched, .. }: Step,
     ) -> Result<Written, Error> {
         if self.txn.principal().caller.may_with(Right::Change, &table.owner).is_err() {
             self.txn.veil();

@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::draft::Saved;
 use crate::input::Input;
-use crate::runner::Intake;
+use crate::runner::numbers::Numbers;
+use crate::runner::{Intake, Runner};
 use crate::transaction::Transaction;
 use crate::{Answer, Script, StatementContext};
 
@@ -56,6 +57,7 @@ pub(super) struct Ran {
     pub(super) variables: Variables,
     pub(super) input: Option<Input>,
     pub(super) intake: Intake,
+    pub(super) numbers: Numbers,
     /// JSON, or a hash of its rows.
     pub(super) answer: Value,
 }
@@ -161,7 +163,7 @@ impl Block {
     pub(super) fn record(
         &mut self,
         cx: StatementContext<'_>,
-        intake: Intake,
+        runner: &Runner,
         answer: &Answer,
     ) -> Result<(), Error> {
         if !self.is_unrepeatable || cx.env.idempotency_key.is_some() {
@@ -171,7 +173,8 @@ impl Block {
                 parameters: cx.env.options.parameters.clone(),
                 variables: cx.env.variables.clone(),
                 input: cx.env.input.clone(),
-                intake,
+                intake: runner.intake(),
+                numbers: runner.numbers.clone(),
                 answer: fingerprint(answer)?,
             });
         }

@@ -193,7 +193,10 @@ impl Session {
     ) -> Result<Option<Answer>, Error> {
         self.runner.begin_statement(Intake::default());
         match block {
-            Some(block) => Ok(self.replay(block).await?.then_some(Answer::Committed)),
+            Some(block) if self.replay(block).await? => {
+                self.check_deferred(call).await.map(|()| Some(Answer::Committed))
+            }
+            Some(_) => Ok(None),
             None => self.run(call).await.map(Some),
         }
     }

@@ -15,6 +15,7 @@ use crate::idempotency::{check_repeatable, recall, remember};
 use crate::remote::catalog::unknown_outcome;
 use crate::runner::Intake;
 use crate::statements::tables::compaction::compact_crowded;
+use crate::statements::tables::integrity::check_suspects;
 use crate::statements::tables::returning::refuse_returning;
 use crate::statements::vacuum::vacuum;
 use crate::transaction::attempts::Attempts;
@@ -80,6 +81,7 @@ impl Session {
             Ok(Answer::Unchanged)
         };
         self.end_unless_in_block();
+        self.runner.numbers = Default::default();
         if statement.is_change() {
             self.txn.check_writer().inspect_err(|_| self.fail_transaction())?;
         }
@@ -200,7 +202,7 @@ impl Session {
         self.txn.drop_unlisted();
         self.txn.check_atomic().await?;
         let cx = StatementContext::new(&self.env, call.script, call.at);
-        self.block.get_or_insert_default().record(cx, self.runner.intake(), &answer)?;
+        self.block.get_or_insert_default().record(cx, &self.runner, &answer)?;
         Ok(answer)
     }
 
@@ -212,6 +214,7 @@ impl Session {
             self.env.options.parameters.clone(),
             self.env.variables.clone(),
             self.env.input.clone(),
+            self.runner.numbers.clone(),
         );
         let mut outcome = Err(Error::stale());
         self.block = Some(block.stand_in());
@@ -219,7 +222,12 @@ impl Session {
             && attempts.again(&mut self.txn, outcome.as_ref().err()).await?
         {
             let is_same = if block.is_recalled() { Ok(true) } else { self.replay(&block).await };
-            (self.env.options.parameters, self.env.variables, self.env.input) = given.clone();
+            (
+                self.env.options.parameters,
+                self.env.variables,
+                self.env.input,
+                self.runner.numbers,
+            ) = given.clone();
             self.runner.begin_statement(Intake::default());
             outcome = match is_same {
                 Ok(true) => self.run(call).await,
@@ -280,8 +288,18 @@ impl Session {
         if replays && !self.replay(block).await? {
             return Ok(None);
         }
+        self.check_deferred(call).await?;
         remember(&mut self.lend(call), block.at, block.answers()).await?;
         self.txn.commit().await.map(Some)
+    }
+
+    /// Checks the foreign keys that have waited for the commit.
+    pub(super) async fn check_deferred(&mut self, call: Call<'_>) -> Result<(), Error> {
+        if !self.txn.has_suspects() {
+            return Ok(());
+        }
+        let checked = Box::pin(check_suspects(&mut self.lend(call), false)).await;
+        checked.map_err(|error| self.txn.censored(error))
     }
 
     /// Runs the statements of a block again. Returns whether each gives the answer that the caller has seen.
@@ -289,6 +307,7 @@ impl Session {
         let Some(statements) = block.repeatable() else { return Ok(false) };
         self.block = Some(block.stand_in());
         for ran in statements {
+            self.runner.numbers.clone_from(&ran.numbers);
             self.runner.begin_statement(Intake { files: 0, ..ran.intake });
             (self.env.options.parameters, self.env.variables, self.env.input) =
                 (ran.parameters.clone(), ran.variables.clone(), ran.input.clone());

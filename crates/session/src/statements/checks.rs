@@ -35,18 +35,18 @@ pub(super) fn drop_check(
     name: &str,
     if_exists: bool,
 ) -> Result<(), Error> {
-    let missing = format!("the table '{}' has no constraint '{name}'", table.name);
+    let missing = no_constraint(table, name);
     match table.checks.iter().position(|check| check.name == name) {
         Some(at) => drop(table.checks.remove(at)),
-        None if !table.key().is_empty() && name == format!("{}_pkey", table.name) => {
-            let message = "a primary key can't be dropped; copy the rows with CREATE TABLE … AS";
-            return Err(Error::coded(SqlState::UNSUPPORTED, message));
-        }
         None if if_exists => cx.note(&missing),
         None => {
-            let message = format!("{missing}; SHOW CREATE TABLE names its CHECK constraints");
+            let message = format!("{missing}; SHOW CREATE TABLE names its constraints");
             return Err(Error::coded(SqlState::UNDEFINED_OBJECT, message));
         }
     }
     Ok(())
+}
+
+pub(super) fn no_constraint(table: &Table, name: &str) -> String {
+    format!("the table '{}' has no constraint '{name}'", table.name)
 }

@@ -62,7 +62,7 @@ async fn find_readers(
     let mut readers = Vec::new();
     for (name, id) in run.txn.dependents().await? {
         let object = run.txn.object(id, &Keys::NONE).await?;
-        let Ok(PlainView { query, pins }) = definition_of(&object) else { continue };
+        let Ok(PlainView { query, pins, .. }) = definition_of(&object) else { continue };
         let may_read =
             |pin: &NameId| streams.iter().any(|stream| have_one_origin(*stream, pin.stream));
         if !pins.values().any(may_read) {

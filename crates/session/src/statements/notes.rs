@@ -18,18 +18,25 @@ pub(super) fn note_of(run: &Run<'_>, statement: &Statement) -> Option<Note> {
     let names = match statement {
         Statement::Grant(Grant { names, .. })
         | Statement::Schema(SchemaChange::Drop { names, .. })
+        | Statement::DropIndex { names, .. }
         | Statement::Role(
             RoleChange::Drop { names, .. } | RoleChange::Membership { roles: names, .. },
         ) => names.clone(),
         Statement::Schema(SchemaChange::Create { name, .. } | SchemaChange::Owner { name, .. })
         | Statement::Role(RoleChange::Create(name))
+        | Statement::RenameIndex { name, .. }
         | Statement::CreateSnapshot { name, .. }
         | Statement::DropSnapshot { name, .. } => vec![name.clone()],
         other => {
             let mut names =
                 Vec::from_iter(other.clone().names_mut().into_iter().map(std::mem::take));
-            let may_be_temporary =
-                matches!(other, Statement::AlterTable { .. } | Statement::Drop { .. });
+            let may_be_temporary = matches!(
+                other,
+                Statement::AlterTable { .. }
+                    | Statement::Drop { .. }
+                    | Statement::CreateIndex { .. }
+                    | Statement::Comment { .. }
+            );
             names.retain(|name| !may_be_temporary || run.txn.temporary().named(name).is_none());
             names
         }

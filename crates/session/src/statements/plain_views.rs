@@ -8,12 +8,12 @@ use cortado_engine::sql::{
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
-use crate::names::{
-    check_lasting, drop_temporary, hand_over, note_owner, nothing_to_drop, replaced, take_name,
-};
+use crate::names::{check_lasting, hand_over, note_owner, nothing_to_drop, replaced, take_name};
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
 use crate::rights::Rights;
+use crate::tables::definition_of;
+use crate::transaction::links::Dropped;
 use crate::work::{PLAN, all_of, columns_of, work_of};
 use crate::{Answer, Kind, Run, Transaction};
 
@@ -69,7 +69,17 @@ pub(super) async fn create_plain_view(
         settings: sources.catalog.settings,
         is_barrier: false,
     };
-    let view = PlainView { query, pins };
+    let mut view = PlainView { query, pins, comments: Vec::new() };
+    if let Some(old) = old.as_ref().filter(|old| old.kind == ObjectKind::View) {
+        let old = definition_of::<PlainView>(&run.txn.object(old.id, &Keys::NONE).await?)
+            .unwrap_or_default();
+        let name = |own: &PlainView, number: u16| {
+            Some(own.query.columns.get(usize::from(number).checked_sub(1)?)?.1.clone())
+        };
+        let kept =
+            old.comments.iter().filter(|(number, _)| name(&old, *number) == name(&view, *number));
+        view.comments = kept.cloned().collect();
+    }
     let content = Some(view.content());
     let (id, kind) = (run.txn.new_id().await?.job(), ObjectKind::View);
     let object =
@@ -98,12 +108,15 @@ pub(super) async fn drop_objects(
     if_exists: bool,
     cascade: bool,
 ) -> Result<Answer, Error> {
-    let (mut dropped, mut gone) = (Vec::new(), Vec::new());
+    let (mut dropped, mut gone, mut linked) = (Vec::new(), Vec::new(), Dropped::default());
     // A repeated name must not reach the table that a temporary one has hidden.
     let hiding = Vec::from_iter(names.iter().map(|name| run.txn.temporary().named(name).is_some()));
     for (name, is_temporary) in names.iter().zip(hiding) {
         if kind == ObjectKind::Table && is_temporary {
-            dropped.extend(drop_temporary(run.txn, name).await?.then_some(name.as_str()));
+            if let Some(id) = run.txn.temporary().named(name).map(|table| table.id) {
+                run.txn.drop_object(id, &mut linked).await?;
+                dropped.push(name.as_str());
+            }
             continue;
         }
         let found = run.txn.resolve(name).await?.filter(|object| object.kind == kind);
@@ -116,9 +129,10 @@ pub(super) async fn drop_objects(
         let Some(object) = found else { continue };
         run.txn.check_definer((&object).into(), true).await?;
         note_owner(run, name, &object);
-        run.txn.catalog().await?.remove(object.id);
+        run.txn.drop_object(object.id, &mut linked).await?;
         gone.push(object.full_name());
     }
+    run.txn.release(linked, cascade).await?.iter().for_each(|note| run.cx.note(note));
     check_views(run, gone, cascade).await?;
     Ok(if dropped.is_empty() {
         Answer::Unchanged

@@ -144,6 +144,13 @@ async fn give_away(
 async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Error> {
     if old.kind == ObjectKind::Table {
         let table = run.txn.table(old.id, &Keys::All).await?;
+        if table.extras.are_binding() {
+            let message = format!(
+                "the table '{}' has unique constraints, foreign keys or identities, or is referenced; drop these, give it away, and add them again, all in one transaction",
+                table.name
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
         let (mut step, counters) = (table.copy(false), table.content.counters);
         let mut copy =
             Table { id: new.id, owner: new.owner.clone(), content: Content::default(), ..table };
@@ -213,7 +220,7 @@ async fn claim(run: &mut Run<'_>, new: &Object) -> Result<(), Error> {
 }
 
 /// Lets the plain views of all owners read an object under its new name.
-async fn follow(txn: &mut Transaction, old: &Object, new: &Object) -> Result<(), Error> {
+pub(super) async fn follow(txn: &mut Transaction, old: &Object, new: &Object) -> Result<(), Error> {
     let (old, new) = (old.full_name(), new.full_name());
     for (_, id) in txn.all_that(ObjectKind::View, |_, _| old != new).await? {
         let object = txn.object(id, &Keys::NONE).await?;

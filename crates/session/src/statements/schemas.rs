@@ -9,6 +9,7 @@ use super::grants::name_of;
 use super::plain_views::{check_views, has_dependents};
 use crate::relation::Relation;
 use crate::rights::{Access, Acl, Rights, Target};
+use crate::transaction::links::Dropped;
 use crate::{Answer, Run};
 
 pub(super) async fn change_schemas(
@@ -115,13 +116,13 @@ async fn drop_schema(
     name: &str,
     cascade: bool,
 ) -> Result<(), Error> {
-    let mut gone = Vec::new();
+    let (mut gone, mut linked) = (Vec::new(), Dropped::default());
     for relation in run.txn.relations_in(name).await? {
         let Target { kind, name: inside, .. } = relation.target();
         let advice = match &relation {
             Relation::Object(object) if cascade => {
                 run.cx.note(&format!("the {kind} '{inside}' is dropped, too"));
-                run.txn.catalog().await?.remove(object.id);
+                run.txn.drop_object(object.id, &mut linked).await?;
                 gone.push(object.full_name());
                 continue;
             }
@@ -133,5 +134,6 @@ async fn drop_schema(
         )));
     }
     rights.schemas.remove(name);
+    run.txn.release(linked, true).await?.iter().for_each(|note| run.cx.note(note));
     check_views(run, gone, true).await
 }

@@ -2,7 +2,11 @@
 
 pub(super) mod alter;
 pub(crate) mod compaction;
+mod conflicts;
+pub(super) mod constraints;
+mod identity;
 pub(super) mod insert;
+pub(crate) mod integrity;
 pub(crate) mod job_rows;
 pub(crate) mod resume;
 pub(crate) mod returning;

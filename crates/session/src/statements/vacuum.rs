@@ -9,6 +9,7 @@ use cortado_sdk::{Error, requests};
 use super::snapshots::holders::warn_of_snapshots;
 use super::tables::compaction::purge;
 use crate::names::target_table;
+use crate::tables::table_of_companion;
 use crate::work::PLAN;
 use crate::{Answer, Kind, Run, streams};
 
@@ -35,7 +36,11 @@ pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answ
             .collect(),
     };
     for table in tables {
-        purge(run, table).await?;
+        let all = run.txn.catalog().await?.objects();
+        let companions = all.filter(|object| table_of_companion(object) == Some(table));
+        for id in Vec::from_iter(companions.map(|object| object.id).chain([table])) {
+            purge(run, id).await?;
+        }
     }
     run.txn.end();
     if let Some(remote) = run.txn.cluster()

@@ -1,12 +1,18 @@
 //! The relations that list tables, streams and views.
 
+use std::collections::BTreeMap;
+
 use super::inventory::{Entry, Inventory, Relation};
 use super::oids::{BTREE, DATABASE, HEAP, STREAM, Schema};
 use super::sheet::{Sheet, yes_or_no};
 use crate::kind::Kind;
 
+/// The oids of two system tables.
+const PG_CLASS: i64 = 1_259;
+const PG_REWRITE: i64 = 2_618;
+
 pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { oid, entry, key, .. } in &all.relations {
+    for Relation { oid, entry, keys, .. } in &all.relations {
         let (kind, method, identity) = match entry.kind {
             Kind::PlainView => ('v', 0, 'n'),
             Kind::View => ('m', HEAP, 'd'),
@@ -19,19 +25,25 @@ pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
             .set("relkind", kind)
             .set("relam", method)
             .set("relnatts", entry.shape.columns.len())
+            .set("relhastriggers", has_triggers(entry))
             .set("relchecks", entry.shape.checks.len())
-            .set("relhasindex", key.is_some())
+            .set("relhasindex", !keys.is_empty())
             .set("relreplident", identity);
-        if let Some(key) = key {
+        for key in keys {
             class_row(all, entry, sheet)
-                .set("oid", key.index)
-                .set("relname", &key.name)
+                .set("oid", key.oid)
+                .set("relname", &key.index.name)
                 .set("relkind", 'i')
                 .set("relam", BTREE)
-                .set("relnatts", key.places.len())
+                .set("relnatts", key.index.items.len())
                 .set("relreplident", 'n');
         }
     }
+}
+
+/// PostgreSQL keeps foreign keys by triggers, so psql looks for them only in such tables.
+fn has_triggers(entry: &Entry) -> bool {
+    !entry.shape.extras.foreign_keys.is_empty() || !entry.shape.extras.referrers.is_empty()
 }
 
 /// Begins a row with what an index shares with its table.
@@ -46,13 +58,13 @@ fn class_row<'s>(all: &Inventory, entry: &Entry, sheet: &'s mut Sheet) -> &'s mu
 }
 
 pub(super) fn pg_tables(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { entry, key, .. } in all.of_kinds(&[Kind::Table, Kind::Stream]) {
+    for Relation { entry, keys, .. } in all.of_kinds(&[Kind::Table, Kind::Stream]) {
         sheet
             .row()
             .set("schemaname", entry.schema.name())
             .set("tablename", &entry.name)
             .set("tableowner", &entry.owner)
-            .set("hasindexes", key.is_some())
+            .set("hasindexes", !keys.is_empty())
             .set_all(&["hasrules", "hastriggers", "rowsecurity"], false);
     }
 }
@@ -65,6 +77,53 @@ pub(super) fn pg_views(all: &Inventory, sheet: &mut Sheet) {
             .set("viewname", &entry.name)
             .set("viewowner", &entry.owner)
             .set_some("definition", entry.shape.query.as_ref());
+    }
+}
+
+pub(super) fn pg_description(all: &Inventory, sheet: &mut Sheet) {
+    for Relation { oid, entry, .. } in &all.relations {
+        for (number, text) in &entry.shape.extras.comments {
+            sheet
+                .row()
+                .set("objoid", oid)
+                .set("classoid", PG_CLASS)
+                .set("objsubid", number)
+                .set("description", text);
+        }
+    }
+}
+
+/// What each plain view reads. Its rule has the oid of the view.
+pub(super) fn pg_depend(all: &Inventory, sheet: &mut Sheet) {
+    let objects = all.of_kinds(&[Kind::Table, Kind::PlainView]);
+    let named = BTreeMap::from_iter(objects.map(|relation| (relation.entry.full_name(), relation)));
+    for view in all.of_kinds(&[Kind::PlainView]).filter(|view| !view.entry.schema.is_system()) {
+        let (names, ids) = &view.entry.shape.reads;
+        let sources = names
+            .iter()
+            .filter_map(|name| named.get(name).copied())
+            .chain(ids.iter().filter_map(|id| all.by_id(*id)));
+        for (source, kind) in sources.map(|source| (source, 'n')).chain([(view, 'i')]) {
+            sheet
+                .row()
+                .set("classid", PG_REWRITE)
+                .set("objid", view.oid)
+                .set("refclassid", PG_CLASS)
+                .set("refobjid", source.oid)
+                .set("deptype", kind);
+        }
+    }
+}
+
+pub(super) fn pg_rewrite(all: &Inventory, sheet: &mut Sheet) {
+    for view in all.of_kinds(&[Kind::PlainView]).filter(|view| !view.entry.schema.is_system()) {
+        sheet
+            .row()
+            .set_all(&["oid", "ev_class"], view.oid)
+            .set("rulename", "_RETURN")
+            .set("ev_type", '1')
+            .set("ev_enabled", 'O')
+            .set("is_instead", true);
     }
 }
 

@@ -2,11 +2,11 @@
 
 use cortado_engine::Type;
 use cortado_engine::postgres::{oid_of, row_of};
-use cortado_engine::sql::{Declared, StoredColumn};
+use cortado_engine::sql::{Declared, Generated, StoredColumn};
 
 use super::classes::table_row;
 use super::constants::Storage;
-use super::inventory::{Inventory, Relation};
+use super::inventory::{Entry, Inventory, Relation};
 use super::oids::{DATABASE, Oids, Schema};
 use super::sheet::{Sheet, yes_or_no};
 
@@ -32,11 +32,15 @@ fn digits(column: &StoredColumn) -> Option<(i64, i64)> {
 }
 
 pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { oid, entry, key, .. } in &all.relations {
+    for Relation { oid, entry, keys, .. } in &all.relations {
         for (number, column) in (1..).zip(&entry.shape.columns) {
             attribute_row(*oid, number, column, sheet)
                 .set("attnotnull", column.constraints.not_null)
-                .set("atthasdef", column.constraints.default.is_some());
+                .set("atthasdef", default_of(entry, number - 1).is_some())
+                .set(
+                    "attidentity",
+                    identity_of(entry, number - 1).map_or("", |(letter, _)| letter),
+                );
             if column.is_dropped() {
                 sheet
                     .set("attname", format!("........pg.dropped.{number}........"))
@@ -44,10 +48,29 @@ pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
                     .set("attisdropped", true);
             }
         }
-        let Some(key) = key else { continue };
-        for (number, column) in (1..).zip(key.columns(entry)) {
-            attribute_row(key.index, number, column, sheet);
+        for key in keys {
+            for (number, column) in (1..).zip(key.columns(entry)) {
+                attribute_row(key.oid, number, column, sheet);
+            }
         }
+    }
+}
+
+/// Tools tell a `serial` by the default that it has in PostgreSQL.
+fn default_of(table: &Entry, at: usize) -> Option<String> {
+    let column = &table.shape.columns[at];
+    let serial =
+        table.shape.extras.identity(at).filter(|own| own.numbering.generated == Generated::Serial);
+    let next = serial.map(|_| format!("nextval('{}_{}_seq'::regclass)", table.name, column.name));
+    next.or_else(|| column.constraints.default.clone())
+}
+
+/// When an identity column is generated: as a letter, and in words.
+fn identity_of(table: &Entry, at: usize) -> Option<(&'static str, &'static str)> {
+    match table.shape.extras.identity(at)?.numbering.generated {
+        Generated::Serial => None,
+        Generated::ByDefault => Some(("d", "BY DEFAULT")),
+        Generated::Always => Some(("a", "ALWAYS")),
     }
 }
 
@@ -80,8 +103,8 @@ fn attribute_row<'s>(
 pub(super) fn pg_attrdef(all: &Inventory, sheet: &mut Sheet) {
     let mut oids = Oids::default();
     for Relation { oid, entry, .. } in &all.relations {
-        for (number, column) in (1..).zip(&entry.shape.columns) {
-            let Some(default) = &column.constraints.default else { continue };
+        for number in 1..=entry.shape.columns.len() {
+            let Some(default) = default_of(entry, number - 1) else { continue };
             sheet
                 .row()
                 .set("oid", oids.of(&format!("default {oid} {number}")))
@@ -100,9 +123,14 @@ pub(super) fn columns(all: &Inventory, sheet: &mut Sheet) {
             table_row(entry, sheet)
                 .set("column_name", &column.name)
                 .set_all(&["ordinal_position", "dtd_identifier"], number)
-                .set_some("column_default", column.constraints.default.as_ref())
+                .set_some("column_default", default_of(entry, number - 1))
                 .set("is_nullable", yes_or_no(!column.constraints.not_null))
-                .set_all(&["is_self_referencing", "is_identity", "identity_cycle"], "NO")
+                .set_all(&["is_self_referencing", "identity_cycle"], "NO")
+                .set("is_identity", yes_or_no(identity_of(entry, number - 1).is_some()))
+                .set_some(
+                    "identity_generation",
+                    identity_of(entry, number - 1).map(|(_, words)| words),
+                )
                 .set("is_generated", "NEVER")
                 .set("is_updatable", yes_or_no(entry.takes_rows()));
             set_type(column, sheet);

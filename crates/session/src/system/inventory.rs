@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_engine::sql::{Check, StoredColumn, identifier, key_of};
+use cortado_engine::sql::{Check, IndexKind, StoredColumn, identifier, key_of};
 use cortado_engine::{CatalogObject, ObjectKind};
 use cortado_protocol::catalog::NameId;
 
@@ -11,6 +11,8 @@ use super::layout::{LAYOUTS, Layout};
 use super::oids::{FIRST_VIEW, Oids, SYSTEM, Schema};
 use crate::kind::Kind;
 use crate::rights::Access;
+use crate::tables::Extras;
+use crate::tables::extras::{ForeignKey, Index, column_list};
 
 /// The definition of a table, a stream or a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +20,9 @@ pub(crate) struct Shape {
     /// Without ranges. Those of a plain view are texts until its query is bound.
     pub(crate) columns: Vec<StoredColumn>,
     pub(crate) checks: Vec<Check>,
+    pub(crate) extras: Extras,
+    /// What a plain view reads: full names, and the ids of streams and materialized views.
+    pub(crate) reads: (Vec<String>, Vec<NameId>),
     /// That of a view.
     pub(crate) query: Option<String>,
     /// Those of a table.
@@ -39,19 +44,29 @@ pub(crate) struct Entry {
 pub(crate) struct Relation {
     pub(super) oid: i64,
     pub(crate) entry: Entry,
-    pub(super) key: Option<Key>,
+    pub(super) keys: Vec<Key>,
+    /// The oid of each foreign key.
+    foreign_keys: Vec<i64>,
     /// The oid of each `CHECK` constraint.
     checks: Vec<i64>,
 }
 
-/// A primary key, which clients know as an index and a constraint with one name.
+/// An index. Clients know a primary key or a unique constraint as an index and a constraint with one name.
 #[derive(Clone)]
 pub(super) struct Key {
-    pub(super) index: i64,
-    pub(super) constraint: i64,
-    pub(super) name: String,
-    /// The places of its columns.
-    pub(super) places: Vec<usize>,
+    pub(super) oid: i64,
+    pub(super) constraint: Option<i64>,
+    pub(super) is_primary: bool,
+    pub(super) index: Index,
+}
+
+/// A foreign key, and the table that it references if the caller sees that.
+#[derive(Clone, Copy)]
+pub(super) struct Reference<'i> {
+    pub(super) oid: i64,
+    pub(super) table: &'i Relation,
+    pub(super) key: &'i ForeignKey,
+    pub(super) parent: Option<&'i Relation>,
 }
 
 /// The relations and the owners that one caller sees, each with its oid.
@@ -62,6 +77,8 @@ pub(crate) struct Inventory {
     pub(super) roles: BTreeMap<String, i64>,
     /// With those of the system.
     pub(crate) relations: Vec<Relation>,
+    /// The place of each there.
+    places: BTreeMap<NameId, usize>,
 }
 
 /// A caller, and the schemas and roles that it sees.
@@ -103,23 +120,41 @@ impl Inventory {
         let mut names = BTreeSet::from_iter(
             entries.values().map(|entry| (entry.schema.clone(), entry.name.clone())),
         );
+        let places = entries.keys().copied().zip(relations.len()..).collect();
         for (NameId { stream, view }, entry) in entries {
             let oid = oids.of(&format!("{stream} {}", serde_json::json!(view)));
-            let places = key_of(&entry.shape.columns);
-            let key = (!places.is_empty()).then(|| {
-                let (mut name, mut number) = (format!("{}_pkey", entry.name), 0);
-                while !names.insert((entry.schema.clone(), name.clone())) {
+            let (places, extras) = (key_of(&entry.shape.columns), &entry.shape.extras);
+            let primary = (!places.is_empty()).then(|| {
+                let stem =
+                    extras.key_name.clone().unwrap_or_else(|| format!("{}_pkey", entry.name));
+                let (mut name, mut number) = (stem.clone(), 0);
+                while !names.insert((entry.schema.clone(), name.clone()))
+                    && extras.key_name.is_none()
+                {
                     number += 1;
-                    name = format!("{}_pkey{number}", entry.name);
+                    name = format!("{stem}{number}");
                 }
-                let [index, constraint] =
+                let [own, constraint] =
                     ["index", "key"].map(|what| oids.of(&format!("{what} {oid}")));
-                Key { index, constraint, name, places }
+                let items = places.into_iter().map(|at| (Some(at), String::new())).collect();
+                let (kind, clauses) = (IndexKind::Constraint, String::new());
+                let index = Index { name, kind, method: None, items, clauses, companion: None };
+                Key { oid: own, constraint: Some(constraint), is_primary: true, index }
             });
+            let mut of = |what: &str, name: &str| oids.of(&format!("{what} {oid} {name}"));
+            let others = extras.indexes.iter().map(|index| Key {
+                oid: of("index", &index.name),
+                constraint: (index.kind == IndexKind::Constraint).then(|| of("key", &index.name)),
+                is_primary: false,
+                index: index.clone(),
+            });
+            let keys = primary.into_iter().chain(others).collect();
+            let foreign_keys =
+                extras.foreign_keys.iter().map(|key| of("foreign", &key.name)).collect();
             let checks = entry.shape.checks.iter();
             let checks =
                 checks.map(|check| oids.of(&format!("check {oid} {}", check.name))).collect();
-            relations.push(Relation { oid, entry: entry.clone(), key, checks });
+            relations.push(Relation { oid, entry: entry.clone(), keys, foreign_keys, checks });
         }
         let owners = BTreeSet::from_iter(
             entries
@@ -132,7 +167,7 @@ impl Inventory {
         );
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
         let roles = roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect();
-        Self { viewer, roles, relations }
+        Self { viewer, roles, relations, places }
     }
 
     /// That of temporary tables exists only with them.
@@ -166,9 +201,25 @@ impl Inventory {
         self.relations.iter().filter(|relation| kinds.contains(&relation.entry.kind))
     }
 
-    /// The tables that have a primary key.
+    pub(super) fn by_id(&self, id: NameId) -> Option<&Relation> {
+        self.relations.get(*self.places.get(&id)?)
+    }
+
+    /// The indexes, with their tables.
     pub(super) fn keys(&self) -> impl Iterator<Item = (&Relation, &Key)> {
-        self.relations.iter().filter_map(|relation| Some((relation, relation.key.as_ref()?)))
+        self.relations.iter().flat_map(|table| table.keys.iter().map(move |key| (table, key)))
+    }
+
+    pub(super) fn references(&self) -> impl Iterator<Item = Reference<'_>> {
+        self.relations.iter().flat_map(move |table| {
+            let own = table.foreign_keys.iter().zip(&table.entry.shape.extras.foreign_keys);
+            own.map(move |(oid, key)| Reference {
+                oid: *oid,
+                table,
+                key,
+                parent: self.by_id(NameId::of(key.table)),
+            })
+        })
     }
 
     /// The `CHECK` constraints, with their tables and their oids.
@@ -189,6 +240,7 @@ impl Inventory {
             definition,
             bytes: None,
             needs_schema: false,
+            comments: Vec::new(),
         };
         for schema in self.schemas() {
             all.insert(schema.oid(), object(ObjectKind::Schema, "", schema.name(), String::new()));
@@ -200,22 +252,43 @@ impl Inventory {
             let (schema, text) = (table.entry.schema.name(), format!("CHECK (({condition}))"));
             all.insert(oid, object(ObjectKind::Constraint, schema, name, text));
         }
-        for Relation { oid, entry, key, .. } in &self.relations {
+        for Reference { oid, table, key, parent } in self.references() {
+            let Some(parent) = parent else { continue };
+            let name = if beyond.contains(&parent.oid) {
+                parent.entry.qualified()
+            } else {
+                identifier(&parent.entry.name)
+            };
+            let text = key.clause(&name, [&table.entry.shape.columns, &parent.entry.shape.columns]);
+            all.insert(
+                oid,
+                object(ObjectKind::Constraint, table.entry.schema.name(), &key.name, text),
+            );
+        }
+        for Relation { oid, entry, keys, .. } in &self.relations {
             let (schema, query) = (entry.schema.name(), entry.shape.query.clone());
             let own = object(ObjectKind::Relation, schema, &entry.name, query.unwrap_or_default());
-            let needs_schema = beyond.contains(oid);
-            all.insert(*oid, CatalogObject { bytes: entry.shape.bytes, needs_schema, ..own });
-            let Some(key) = key else { continue };
-            let index = key.index_definition(entry);
+            let (needs_schema, comments) =
+                (beyond.contains(oid), entry.shape.extras.comments.clone().into_iter().collect());
             all.insert(
-                key.index,
-                CatalogObject {
-                    needs_schema,
-                    ..object(ObjectKind::Relation, schema, &key.name, index)
-                },
+                *oid,
+                CatalogObject { bytes: entry.shape.bytes, needs_schema, comments, ..own },
             );
-            let primary = format!("PRIMARY KEY ({})", key.list(entry));
-            all.insert(key.constraint, object(ObjectKind::Constraint, schema, &key.name, primary));
+            for key @ Key { index, .. } in keys {
+                let own =
+                    object(ObjectKind::Relation, schema, &index.name, key.index_definition(entry));
+                all.insert(key.oid, CatalogObject { needs_schema, ..own });
+                let text = format!(
+                    "{} ({})",
+                    key.words(),
+                    column_list(&entry.shape.columns, &index.columns())
+                );
+                all.extend(
+                    key.constraint.map(|oid| {
+                        (oid, object(ObjectKind::Constraint, schema, &index.name, text))
+                    }),
+                );
+            }
         }
         all
     }
@@ -230,11 +303,30 @@ impl Relation {
             owner: SYSTEM.1.to_owned(),
             shape: Arc::new(Shape { columns: layout.columns.clone(), ..Shape::default() }),
         };
-        Self { oid: layout.oid, entry, key: None, checks: Vec::new() }
+        Self {
+            oid: layout.oid,
+            entry,
+            keys: Vec::new(),
+            foreign_keys: Vec::new(),
+            checks: Vec::new(),
+        }
     }
 }
 
 impl Entry {
+    /// Its name behind its schema, as SQL.
+    fn qualified(&self) -> String {
+        format!("{}.{}", self.schema.name(), identifier(&self.name))
+    }
+
+    /// The name by which plain views know it, if it is a table or a plain view.
+    pub(super) fn full_name(&self) -> String {
+        match &self.schema {
+            Schema::Public if !self.name.contains(':') => format!("{}:{}", self.owner, self.name),
+            schema => schema.qualify(&self.name),
+        }
+    }
+
     /// Whether statements change its rows.
     pub(super) const fn takes_rows(&self) -> bool {
         matches!(self.kind, Kind::Table | Kind::Stream) && !self.schema.is_system()
@@ -243,16 +335,15 @@ impl Entry {
 
 impl Key {
     pub(super) fn columns<'e>(&self, table: &'e Entry) -> impl Iterator<Item = &'e StoredColumn> {
-        self.places.iter().map(|at| &table.shape.columns[*at])
+        self.index.columns().into_iter().map(|at| &table.shape.columns[at])
     }
 
     pub(super) fn index_definition(&self, table: &Entry) -> String {
-        let [index, name] = [&self.name, &table.name].map(|name| identifier(name));
-        let (schema, columns) = (table.schema.name(), self.list(table));
-        format!("CREATE UNIQUE INDEX {index} ON {schema}.{name} USING btree ({columns})")
+        self.index.statement(&table.qualified(), &table.shape.columns)
     }
 
-    fn list(&self, table: &Entry) -> String {
-        Vec::from_iter(self.columns(table).map(|column| identifier(&column.name))).join(", ")
+    /// Those of its constraint.
+    pub(super) const fn words(&self) -> &'static str {
+        if self.is_primary { "PRIMARY KEY" } else { "UNIQUE" }
     }
 }

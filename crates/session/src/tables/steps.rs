@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Change, Duplicates, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN, SqlState,
-    StoredColumn, StoredTable, Write, key_of, quoted,
+    Assignment, Change, Duplicates, Generated, LOAD_COLUMN, OnConflict, Origin, Query, ROW_COLUMN,
+    SqlState, StoredColumn, StoredTable, Write, key_of, quoted,
 };
 use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::Error;
@@ -17,8 +17,8 @@ use cortado_sdk::Error;
 use super::table::Table;
 
 /// The names under which the queries read the table, rows that are on their way into it, and masks.
-const OLD: &str = "\0old";
-const NEW: &str = "\0new";
+pub(super) const OLD: &str = "\0old";
+pub(super) const NEW: &str = "\0new";
 const MASKS: &str = "\0masks";
 
 /// The making of a part, a mask, or both.
@@ -30,10 +30,14 @@ pub struct Step {
     pub sources: BTreeMap<String, StoredTable>,
     /// The one of these in which they search for the rows to change.
     pub searched: Option<&'static str>,
+    /// The alias of the rows that it changes, and the clauses that select them.
+    pub(crate) selects: Option<(String, String)>,
+    /// Whether these clauses may give a row several times.
+    pub(crate) may_repeat: bool,
 }
 
 impl Step {
-    fn reading(mut self, name: &str, table: StoredTable) -> Self {
+    pub(super) fn reading(mut self, name: &str, table: StoredTable) -> Self {
         self.sources.insert(name.to_owned(), StoredTable { shows_ids: true, ..table });
         self
     }
@@ -53,7 +57,7 @@ impl Step {
 }
 
 impl Table {
-    fn step(&self, origin: Origin, given: Vec<String>, rows: Option<Query>) -> Step {
+    pub(super) fn step(&self, origin: Origin, given: Vec<String>, rows: Option<Query>) -> Step {
         let write = Write {
             target: self.target(given),
             owner: self.owner.clone(),
@@ -61,23 +65,21 @@ impl Table {
             origin,
             ..Write::default()
         };
-        Step { write, sources: BTreeMap::new(), searched: None }
+        Step { write, sources: BTreeMap::new(), searched: None, selects: None, may_repeat: false }
     }
 
     /// All columns of a source, and the load of its rows.
-    fn all_of(&self, source: &str) -> String {
+    pub(super) fn all_of(&self, source: &str) -> String {
         Vec::from_iter(self.names().chain([LOAD_COLUMN]).map(|name| column(source, name)))
             .join(", ")
     }
 
-    /// Equal values with other spellings are other keys.
-    fn same_key(&self, left: &str, right: &str) -> String {
-        let equal = |StoredColumn { name, ty, .. }: &StoredColumn| {
-            let cast = if ty.has_spellings() { "::text" } else { "" };
-            format!("{}{cast} = {}{cast}", column(left, name), column(right, name))
+    /// The condition for two rows that are equal in some columns.
+    pub(super) fn equal_in(&self, columns: &[usize], left: &str, right: &str) -> String {
+        let equal = |own: &StoredColumn| {
+            [left, right].map(|source| comparable(column(source, &own.name), own)).join(" = ")
         };
-        Vec::from_iter(key_of(&self.columns).into_iter().map(|at| equal(&self.columns[at])))
-            .join(" AND ")
+        Vec::from_iter(columns.iter().map(|at| equal(&self.columns[*at]))).join(" AND ")
     }
 
     /// The rows of a query that gives these columns.
@@ -109,7 +111,7 @@ impl Table {
     }
 
     fn matched(&self, new: &Written, join: &str) -> Step {
-        let (all, on) = (self.all_of(NEW), self.same_key(NEW, OLD));
+        let (all, on) = (self.all_of(NEW), self.equal_in(&key_of(&self.columns), NEW, OLD));
         let text = format!("SELECT {all} FROM {} {join} JOIN {} ON {on}", quoted(NEW), quoted(OLD));
         self.beside(new, self.step(Origin::Changed(0), Vec::new(), Some(Query::generated(text))))
             .unchecked()
@@ -126,13 +128,24 @@ impl Table {
     /// # Errors
     /// Like [`Table::change`].
     pub fn upsert(&self, new: &Written, alias: &str, conflict: &OnConflict) -> Result<Step, Error> {
-        let same_key = self.same_key(alias, "excluded");
+        Ok(self.beside(new, self.upsert_by(&key_of(&self.columns), new, alias, conflict)?))
+    }
+
+    /// The same for the columns of any key.
+    pub(crate) fn upsert_by(
+        &self,
+        key: &[usize],
+        new: &Written,
+        alias: &str,
+        conflict: &OnConflict,
+    ) -> Result<Step, Error> {
+        let same_key = self.equal_in(key, alias, "excluded");
         let condition = conflict.condition.as_deref().unwrap_or("true");
         let [old, own, staged] = [OLD, alias, NEW].map(quoted);
         let from =
             format!("FROM {old} AS {own}, {staged} AS excluded WHERE {same_key} AND ({condition})");
         let step = self.update([alias, "excluded"], &conflict.assignments, &from, false, true)?;
-        Ok(self.beside(new, step))
+        Ok(step.reading(NEW, without_key(self.stored_in(&[new.rows]))).reading(OLD, self.stored()))
     }
 
     /// The mask of `UPDATE` or `DELETE`, and the new rows of `UPDATE` or those that `DELETE` returns.
@@ -159,7 +172,9 @@ impl Table {
         let (mut kept, mut given, mut values) =
             (Vec::from_iter(self.names()), Vec::new(), Vec::new());
         for Assignment { column, value } in assignments {
-            let column = &self.columns[self.place(column)?];
+            let at = self.place(column)?;
+            self.check_assignable(at, value.is_some())?;
+            let column = &self.columns[at];
             let twice = || {
                 Error::coded(SqlState::SYNTAX, format!("the column '{}' is set twice", column.name))
             };
@@ -191,7 +206,21 @@ impl Table {
         let rows = has_rows.then(|| Query::generated(rows));
         let mut step = self.step(Origin::Changed(assigned), given, rows);
         step.write.mask = Some(Query::generated(mask));
+        (step.selects, step.may_repeat) = (Some((alias.to_owned(), from.to_owned())), may_repeat);
         Ok(if assignments.is_empty() { step.unchecked() } else { step })
+    }
+
+    /// Checks that `UPDATE` may give a column a value, or else its default.
+    fn check_assignable(&self, at: usize, has_value: bool) -> Result<(), Error> {
+        let (code, why) = match self.extras.identity(at).map(|own| own.numbering.generated) {
+            Some(_) if !has_value => (SqlState::UNSUPPORTED, "gets new numbers only by INSERT"),
+            Some(Generated::Always) => (SqlState::GENERATED_ALWAYS, "is GENERATED ALWAYS"),
+            _ => return Ok(()),
+        };
+        Err(Error::coded(
+            code,
+            format!("the column '{}' {why}; leave it out of SET", self.columns[at].name),
+        ))
     }
 
     /// Lets the step of a [change](Table::change) find its rows in an earlier state of the table.
@@ -280,13 +309,18 @@ impl Table {
     }
 }
 
+/// A value of a column as keys compare it. Equal values with other spellings are other keys.
+pub(super) fn comparable(value: String, column: &StoredColumn) -> String {
+    if column.ty.has_spellings() { value + "::text" } else { value }
+}
+
 /// Rows without a key count as read whole, so a join to them can go by key.
-fn without_key(mut rows: StoredTable) -> StoredTable {
+pub(super) fn without_key(mut rows: StoredTable) -> StoredTable {
     rows.columns.iter_mut().for_each(|column| column.constraints.key = None);
     rows
 }
 
-fn column(source: &str, name: &str) -> String {
+pub(super) fn column(source: &str, name: &str) -> String {
     [quoted(source), quoted(name)].join(".")
 }
 

@@ -1,5 +1,6 @@
 //! A table as a transaction sees it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::Field;
@@ -14,6 +15,8 @@ use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
+use super::extras::{Extras, companion_name, table_of_companion};
+
 /// The definition of a table in the catalog.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Definition {
@@ -21,9 +24,11 @@ struct Definition {
     began_empty: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     checks: Vec<Check>,
+    #[serde(default, skip_serializing_if = "Extras::is_empty")]
+    extras: Extras,
 }
 
-/// A definition that release 0.2.0 must not use, because it would ignore the checks, and drop them with its next change.
+/// A definition that release 0.2.0 must not use, because it would ignore the constraints, and drop them with its next change.
 #[derive(Serialize, Deserialize)]
 struct Guarded {
     /// That release expects a list here, and quotes this text in its error.
@@ -39,10 +44,11 @@ impl Definition {
     }
 
     fn into_text(self) -> String {
-        if self.checks.is_empty() {
+        if self.checks.is_empty() && !self.extras.are_binding() {
             return serde_json::json!(self).to_string();
         }
-        let columns = "this table has CHECK constraints; update cortado to use it".to_owned();
+        let what = if self.checks.is_empty() { "constraints" } else { "CHECK constraints" };
+        let columns = format!("this table has {what}; update cortado to use it");
         serde_json::json!(Guarded { columns, table: self }).to_string()
     }
 }
@@ -75,6 +81,8 @@ pub struct Table {
     pub began_empty: bool,
     /// Its `CHECK` constraints, ordered by name.
     pub checks: Vec<Check>,
+    /// Its other constraints, and its comments.
+    pub extras: Extras,
     /// Its parts.
     pub content: Content,
     /// `None` unless only its session has it.
@@ -120,6 +128,7 @@ impl Table {
                     columns: table.columns,
                     began_empty: table.began_empty,
                     checks: table.checks,
+                    extras: table.extras,
                 } = table.parsed.insert(parsed).definition.clone();
             }
         }
@@ -148,14 +157,20 @@ impl Table {
 
     /// What the catalog keeps of it.
     pub(crate) fn object(&self) -> Object {
-        let Self { id, began_empty, ref columns, ref checks, .. } = *self;
+        let Self { id, began_empty, ref columns, ref checks, ref extras, .. } = *self;
         let is_same = |old: &Definition| {
-            (&old.columns, old.began_empty, &old.checks) == (columns, began_empty, checks)
+            (&old.columns, old.began_empty, &old.checks, &old.extras)
+                == (columns, began_empty, checks, extras)
         };
         let definition = match &self.parsed {
             Some(parsed) if is_same(&parsed.definition) => parsed.text.clone(),
-            _ => Definition { columns: columns.clone(), began_empty, checks: checks.clone() }
-                .into_text(),
+            _ => Definition {
+                columns: columns.clone(),
+                began_empty,
+                checks: checks.clone(),
+                extras: extras.clone(),
+            }
+            .into_text(),
         };
         let (name, owner, content) = (self.name.clone(), self.owner.clone(), self.content.clone());
         Object {
@@ -273,12 +288,26 @@ impl Table {
     /// Whether equal keys have equal hashes. A column that can widen has its values in two forms.
     #[must_use]
     pub fn has_key_hashes(&self) -> bool {
-        let can_widen = |column: &StoredColumn| {
-            column.declared.is_none_or(|declared| declared == Declared::Nothing)
-                && column.ty.shown_scale().is_some()
-        };
         let key = key_of(&self.columns);
-        !key.is_empty() && key.into_iter().all(|at| !can_widen(&self.columns[at]))
+        !key.is_empty() && key.into_iter().all(|at| !self.can_widen(at))
+    }
+
+    /// Whether new rows can give a column more digits.
+    pub(crate) fn can_widen(&self, at: usize) -> bool {
+        let StoredColumn { declared, ty, .. } = self.columns[at];
+        declared.is_none_or(|declared| declared == Declared::Nothing) && ty.shown_scale().is_some()
+    }
+
+    /// Its name without a schema.
+    pub(crate) fn bare_name(&self) -> &str {
+        schema_of(&self.name).map_or(&self.name, |schema| &self.name[schema.len() + 1..])
+    }
+
+    /// The name of its primary key, if it has one.
+    pub(crate) fn key_name(&self) -> Option<String> {
+        let name =
+            || self.extras.key_name.clone().unwrap_or_else(|| format!("{}_pkey", self.bare_name()));
+        (!self.key().is_empty()).then(name)
     }
 
     /// The place of a column. If none has exactly this name, case does not count.
@@ -296,6 +325,25 @@ impl Table {
             Error::coded(SqlState::UNDEFINED_COLUMN, message)
         })
     }
+}
+
+/// The extras of an object with its content; none if it is no table, or can't be read.
+pub(crate) fn extras_of(object: &Object) -> Extras {
+    Definition::of(object).map(|definition| definition.extras).unwrap_or_default()
+}
+
+/// Gives a restored table the new ids of its companions and of other tables. Returns the foreign keys that it loses.
+pub(crate) fn follow_table(object: &mut Object, ids: &BTreeMap<JobId, JobId>) -> Vec<String> {
+    if let Some(table) = table_of_companion(object).and_then(|table| ids.get(&table)) {
+        object.name = companion_name(*table, object.id);
+    }
+    let binding = Definition::of(object).ok().filter(|own| own.extras.are_binding());
+    let Some((mut definition, content)) = binding.zip(object.content.as_mut()) else {
+        return Vec::new();
+    };
+    let lost = definition.extras.follow(ids);
+    content.definition = definition.into_text();
+    lost
 }
 
 /// Reads the definition of an object.

@@ -20,6 +20,11 @@ impl TemporaryTables {
         self.0.get(&id).map(|(object, on_commit)| (&**object, *on_commit))
     }
 
+    /// Those without the companions.
+    pub(crate) fn listed(&self) -> impl Iterator<Item = &Object> {
+        self.objects().filter(|object| super::table_of_companion(object).is_none())
+    }
+
     /// The table with a name, which may begin with its schema.
     pub(crate) fn named(&self, name: &str) -> Option<&Object> {
         let name = name.strip_prefix(TEMPORARY).unwrap_or(name);

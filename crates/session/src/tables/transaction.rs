@@ -10,6 +10,7 @@ use cortado_protocol::catalog::{
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
 
+use super::deferrals::Deferrals;
 use super::table::Table;
 use super::temporary::TemporaryTables;
 use crate::rights::Target;
@@ -40,6 +41,7 @@ pub struct CatalogTransaction {
     pub(crate) notes: Vec<Note>,
     /// See [`Transaction::moves_notes`].
     pub(crate) moves_notes: Option<u64>,
+    pub(crate) deferrals: Deferrals,
     /// The catalog learns nothing of these.
     pub(crate) temporary: TemporaryTables,
 }
@@ -94,6 +96,11 @@ impl CatalogTransaction {
     /// The objects of all owners with a name.
     pub(crate) fn named(&self, name: &str) -> impl Iterator<Item = &Object> {
         self.objects.named(name)
+    }
+
+    /// Whether it has dropped an object of the catalog.
+    pub(crate) fn has_dropped(&self, id: JobId) -> bool {
+        self.listed.contains_key(&id) && self.objects.get(&id).is_none()
     }
 
     /// The objects that it has created or changed.

@@ -14,9 +14,10 @@ use cortado_stream::{Column, implied_columns};
 use futures_util::{StreamExt, stream};
 
 use super::Transaction;
+use crate::plain_view::PlainView;
 use crate::shared::Listed;
 use crate::system::{Entry, Layout, Schema, Shape, Shapes};
-use crate::tables::definition_of;
+use crate::tables::{Extras, definition_of};
 use crate::views::named::{NamedStream, NamedView};
 use crate::{Kind, Port};
 
@@ -77,7 +78,7 @@ impl Transaction {
         for name in objects.iter().map(|object| &object.name).chain(of_streams) {
             *namesakes.entry(name.clone()).or_default() += 1;
         }
-        let temporary = Vec::from_iter(transaction.temporary.objects());
+        let temporary = Vec::from_iter(transaction.temporary.listed());
         for (schema, objects) in [(Schema::Public, objects), (Schema::Temporary, temporary)] {
             for object in objects {
                 // What the transaction has changed has no version yet.
@@ -140,12 +141,22 @@ impl Transaction {
                 bytes,
                 columns: table.columns,
                 checks: table.checks,
-                query: None,
+                extras: table.extras,
+                ..Shape::default()
             }));
         }
-        let NamedQuery { text, columns, .. } = definition_of(object)?;
+        let PlainView { query: NamedQuery { text, columns, sources, .. }, pins, comments } =
+            definition_of(object)?;
+        let extras = Extras { comments: comments.into_iter().collect(), ..Extras::default() };
+        let reads = (sources.into_values().collect(), pins.into_values().collect());
         let columns = columns.into_iter().map(|(_, name)| StoredColumn::new(name, Type::Text));
-        Ok(Arc::new(Shape { columns: columns.collect(), query: Some(text), ..Shape::default() }))
+        Ok(Arc::new(Shape {
+            columns: columns.collect(),
+            query: Some(text),
+            extras,
+            reads,
+            ..Shape::default()
+        }))
     }
 
     /// Adds the streams and their views. Those whose names are `taken` are named by their ids.

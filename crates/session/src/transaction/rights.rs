@@ -167,6 +167,7 @@ impl Transaction {
                 (SqlState::NOT_NULL | SqlState::CHECK | SqlState::LIMIT, Some((cause, _))) => cause,
                 (SqlState::LIMIT, None) => return why,
                 (SqlState::UNIQUE, _) => "two rows would have the same key",
+                (SqlState::FOREIGN_KEY, _) => "a foreign key would be violated",
                 (SqlState::DIVISION_BY_ZERO, _) => "a value is divided by zero",
                 (SqlState::CARDINALITY, _) => "there are several rows where only one may be",
                 _ => "a value can't be computed or stored",

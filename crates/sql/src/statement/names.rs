@@ -22,7 +22,7 @@ impl Statement {
                 let parts = with.changes.iter_mut().map(|(_, part)| part).chain([&mut with.main]);
                 parts.flat_map(|WithPart { statement, .. }| statement.names_mut()).collect()
             }
-            Self::Truncate(names)
+            Self::Truncate { names, .. }
             | Self::Drop { names, .. }
             | Self::Grant(Grant { on: Granted::Relations, names, .. }) => {
                 names.iter_mut().collect()
@@ -30,6 +30,8 @@ impl Statement {
             Self::Change(Change { name, .. })
             | Self::CreateTable(NewTable { name, temporary: None, .. })
             | Self::AlterTable { name, .. }
+            | Self::CreateIndex { name, .. }
+            | Self::Comment { name, .. }
             | Self::CreateQuery { name, .. }
             | Self::ShowCreate(_, name)
             | Self::Vacuum(Some(name))

@@ -6,7 +6,7 @@ use sqlparser::ast::{
     TransactionMode,
 };
 use sqlparser::keywords::Keyword::{
-    ABORT, AS, BEGIN, BY, CASCADE, COMMIT, CONFLICT, CONSTRAINT, DEFAULT, DELETE, DO, END, FROM,
+    ABORT, AS, BEGIN, BY, COMMIT, CONFLICT, CONSTRAINT, CONTINUE, DEFAULT, DELETE, DO, END, FROM,
     IDENTITY, INSERT, INTO, NAME, NOTHING, NoKeyword, ON, RELEASE, RESTART, RETURNING, ROLLBACK,
     SAVEPOINT, SELECT, SET, START, TABLE, TO, TRANSACTION, TRUNCATE, UPDATE, USING, VALUES, WHERE,
     WORK,
@@ -27,11 +27,9 @@ impl Reader<'_> {
             change
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
-            let names = self.several(|reader| reader.known_name("table"))?;
-            // There are neither sequences nor foreign keys.
-            self.takes(&[RESTART, IDENTITY]);
-            self.takes(&[CASCADE]);
-            Statement::Truncate(names)
+            let names = self.several(Self::only_table)?;
+            let restarts = !self.takes(&[CONTINUE, IDENTITY]) && self.takes(&[RESTART, IDENTITY]);
+            Statement::Truncate { names, restarts, cascade: self.cascades() }
         } else {
             return self.about_transactions();
         };
@@ -114,7 +112,8 @@ impl Reader<'_> {
     /// The name of a table, and that by which the expressions know it.
     fn target(&mut self) -> Result<(String, String), Problem> {
         let (schema, name) = (self.schema()?, self.known_word("table")?);
-        let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword);
+        let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword)
+            && !(self.has_word(0, "overriding") && self.has_word(2, "value"));
         let alias = if is_bare || self.takes(&[AS]) {
             self.parser.parse_identifier()?.value
         } else {
@@ -126,6 +125,10 @@ impl Reader<'_> {
     fn insert(&mut self) -> Result<Insert, Problem> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
+        let overrides = self.takes_word("overriding");
+        if overrides && !(self.takes_word("system") && self.takes_word("value")) {
+            return self.expected("SYSTEM VALUE");
+        }
         let (start, mut source) = (self.parser.peek_token_ref().span.start, None);
         let parse = |parser: &mut Parser<'_>| {
             parser.parse_query().map(|query| source = source_of(&query, by_name))
@@ -153,6 +156,7 @@ impl Reader<'_> {
             alias,
             columns,
             by_name,
+            overrides,
             query,
             pieces: self.pieces.to_vec(),
             whole_rows,
@@ -162,18 +166,20 @@ impl Reader<'_> {
     }
 
     fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
-        if self.takes(&[ON]) {
-            self.refuse(&[CONSTRAINT], "name the columns of the key, as in ON CONFLICT (id)")?;
-            return self.expected("CONSTRAINT");
-        }
-        let key = self.column_names()?;
+        let constraint = self.takes(&[ON, CONSTRAINT]).then(|| self.folded_name()).transpose()?;
+        let key = if constraint.is_none() { self.column_names()? } else { Vec::new() };
         if self.takes(&[DO, NOTHING]) {
-            return Ok(OnConflict { key, assignments: Vec::new(), condition: None });
+            return Ok(OnConflict { key, constraint, assignments: Vec::new(), condition: None });
         }
         if !self.takes(&[DO, UPDATE]) {
             return self.expected("DO NOTHING or DO UPDATE");
         }
-        Ok(OnConflict { key, assignments: self.assignments()?, condition: self.condition()? })
+        Ok(OnConflict {
+            key,
+            constraint,
+            assignments: self.assignments()?,
+            condition: self.condition()?,
+        })
     }
 
     fn update_or_delete(&mut self, is_update: bool) -> Result<Change, Problem> {
@@ -223,7 +229,7 @@ impl Reader<'_> {
     }
 
     /// The value of an assignment. It becomes an item of a `SELECT`, where a set would drop or repeat the row.
-    fn new_value(&mut self) -> Result<String, Problem> {
+    pub(super) fn new_value(&mut self) -> Result<String, Problem> {
         let (at, start) = (self.here(), self.parser.index());
         let text = self.fragment(Parser::parse_expr)?;
         if calls_set((start..self.parser.index()).map(|at| &self.parser.token_at(at).token)) {

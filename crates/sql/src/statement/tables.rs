@@ -4,9 +4,9 @@ use cortado_logical::{Check, Constraints};
 use cortado_protocol::catalog::ObjectKind;
 use sqlparser::keywords::Keyword::{
     self, ADD, ALTER, ANALYZE, AS, CASCADE, CHECK, COLLATE, COLUMN, COMMIT, CONSTRAINT, CREATE,
-    DATA, DEFAULT, DELETE, DROP, EXISTS, FOREIGN, FULL, GENERATED, IF, KEY, LOCAL, MATERIALIZED,
-    NO, NOT, NULL, ON, OR, PRESERVE, PRIMARY, REFERENCES, RENAME, REPLACE, RESTRICT, ROWS, SET,
-    SHOW, STREAM, TABLE, TABLES, TEMP, TEMPORARY, TO, TYPE, UNIQUE, VACUUM, VIEW, WITH,
+    DATA, DEFAULT, DELETE, DROP, EXISTS, FULL, IF, KEY, LOCAL, MATERIALIZED, NO, NOT, NULL, ON,
+    ONLY, OR, PRESERVE, PRIMARY, RENAME, REPLACE, RESTRICT, ROWS, SET, SHOW, STREAM, TABLE, TABLES,
+    TEMP, TEMPORARY, TO, TYPE, UNLOGGED, USING, VACUUM, VIEW, WITH,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -20,7 +20,6 @@ use crate::values::waits_for_locks;
 
 const TEMPORARY_TABLE: [&[Keyword]; 4] =
     [&[TEMP, TABLE], &[TEMPORARY, TABLE], &[LOCAL, TEMP, TABLE], &[LOCAL, TEMPORARY, TABLE]];
-const CONSTRAINTS: &str = "a table can have PRIMARY KEY, NOT NULL, CHECK and DEFAULT";
 
 /// A column in a list.
 struct Listed {
@@ -28,6 +27,8 @@ struct Listed {
     /// An item of `SELECT` with its name and its type.
     item: String,
     constraints: Constraints,
+    /// Its other constraints.
+    later: Vec<TableChange>,
 }
 
 impl Reader<'_> {
@@ -37,57 +38,82 @@ impl Reader<'_> {
             let replaces = self.takes(&[&[CREATE, OR, REPLACE], what].concat());
             (replaces || self.takes(&[&[CREATE], what].concat())).then_some(replaces)
         };
-        Ok(Some(if let Some(replaces) = creates(&[TABLE]) {
-            Statement::CreateTable(self.new_table(replaces, false)?)
-        } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
-            Statement::CreateTable(self.new_table(replaces, true)?)
-        } else if let Some(replaces) = creates(&[VIEW]) {
-            let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
-            let (name, columns) = (self.new_name("view")?, self.column_names()?);
-            self.parser.expect_keyword_is(AS)?;
-            let (at, query) = (self.here(), self.query()?);
-            if waits_for_locks(&query.text) {
-                let message = "a view locks no rows; write FOR UPDATE in the query that reads it";
-                return Err(Problem::Unsupported(message.to_owned(), at));
-            }
-            Statement::CreateQuery { name, if_not_exists, replaces, columns, query }
-        } else if self.takes(&[ALTER, TABLE]) {
-            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("table")?);
-            Statement::AlterTable { name, if_exists, changes: self.several(Self::table_change)? }
-        } else if self.takes(&[DROP, TABLE]) {
-            self.drop(ObjectKind::Table, "table")?
-        } else if self.takes(&[DROP, VIEW]) {
-            self.drop(ObjectKind::View, "view")?
-        } else if self.takes(&[SHOW, TABLES]) {
-            Statement::ShowTables
-        } else if self.takes(&[SHOW, CREATE]) {
-            let is_materialized = self.takes(&[MATERIALIZED]);
-            let (shown, what) = match self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])? {
-                TABLE => (Shown::Table, "table"),
-                STREAM => (Shown::Stream, "stream"),
-                _ if is_materialized => (Shown::MaterializedView, "view"),
-                _ => (Shown::View, "view"),
-            };
-            Statement::ShowCreate(shown, self.known_name(what)?)
-        } else if self.takes(&[VACUUM]) {
-            self.takes(&[FULL]);
-            self.takes(&[ANALYZE]);
-            let has_name = self.parser.peek_token_ref().token != Token::EOF;
-            Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
-        } else {
-            return Ok(None);
-        }))
+        Ok(Some(
+            if let Some(replaces) = creates(&[TABLE]).or_else(|| creates(&[UNLOGGED, TABLE])) {
+                Statement::CreateTable(self.new_table(replaces, false)?)
+            } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
+                Statement::CreateTable(self.new_table(replaces, true)?)
+            } else if let Some(replaces) = creates(&[VIEW]) {
+                let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
+                let (name, columns) = (self.new_name("view")?, self.column_names()?);
+                self.parser.expect_keyword_is(AS)?;
+                let (at, query) = (self.here(), self.query()?);
+                if waits_for_locks(&query.text) {
+                    let message =
+                        "a view locks no rows; write FOR UPDATE in the query that reads it";
+                    return Err(Problem::Unsupported(message.to_owned(), at));
+                }
+                Statement::CreateQuery { name, if_not_exists, replaces, columns, query }
+            } else if self.takes(&[ALTER, TABLE]) {
+                let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.only_table()?);
+                Statement::AlterTable {
+                    name,
+                    if_exists,
+                    changes: self.several(Self::table_changes)?.concat(),
+                }
+            } else if self.takes(&[ALTER, VIEW]) {
+                let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("view")?);
+                self.parser.expect_keywords(&[RENAME, TO])?;
+                Statement::AlterTable {
+                    name,
+                    if_exists,
+                    changes: vec![TableChange::Rename(self.name("view")?)],
+                }
+            } else if self.takes(&[DROP, TABLE]) {
+                self.drop(ObjectKind::Table, "table")?
+            } else if self.takes(&[DROP, VIEW]) {
+                self.drop(ObjectKind::View, "view")?
+            } else if self.takes(&[SHOW, TABLES]) {
+                Statement::ShowTables
+            } else if self.takes(&[SHOW, CREATE]) {
+                let is_materialized = self.takes(&[MATERIALIZED]);
+                let (shown, what) =
+                    match self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])? {
+                        TABLE => (Shown::Table, "table"),
+                        STREAM => (Shown::Stream, "stream"),
+                        _ if is_materialized => (Shown::MaterializedView, "view"),
+                        _ => (Shown::View, "view"),
+                    };
+                Statement::ShowCreate(shown, self.known_name(what)?)
+            } else if self.takes(&[VACUUM]) {
+                self.takes(&[FULL]);
+                self.takes(&[ANALYZE]);
+                let has_name = self.parser.peek_token_ref().token != Token::EOF;
+                Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
+            } else {
+                return Ok(None);
+            },
+        ))
     }
 
     fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
         let (if_exists, names) =
             (self.takes(&[IF, EXISTS]), self.several(|reader| reader.known_name(word))?);
-        Ok(Statement::Drop {
-            kind,
-            names,
-            if_exists,
-            cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
-        })
+        Ok(Statement::Drop { kind, names, if_exists, cascade: self.cascades() })
+    }
+
+    /// Reads `CASCADE` or `RESTRICT`, if that follows.
+    pub(super) fn cascades(&mut self) -> bool {
+        !self.takes(&[RESTRICT]) && self.takes(&[CASCADE])
+    }
+
+    /// The name of a table. No table inherits from it, so `ONLY` changes nothing.
+    pub(super) fn only_table(&mut self) -> Result<String, Problem> {
+        let is_name = ["add", "alter", "drop", "rename"].iter().any(|verb| self.has_word(1, verb));
+        if !is_name && matches!(self.parser.peek_nth_token_ref(1).token, Token::Word(_)) {
+            self.takes(&[ONLY]);
+        }
+        self.known_name("table")
     }
 
     fn new_table(&mut self, replaces: bool, is_temporary: bool) -> Result<NewTable, Problem> {
@@ -103,8 +129,9 @@ impl Reader<'_> {
         }
         let name = if is_temporary { name } else { schema + &name };
         let has_list = self.parser.peek_token_ref().token == Token::LParen;
-        let mut checks = Vec::new();
-        let listed = has_list.then(|| self.table_columns(&mut checks)).transpose()?;
+        let (mut checks, mut later) = Default::default();
+        let listed = has_list.then(|| self.table_columns(&mut checks, &mut later)).transpose()?;
+        self.storage_clauses()?;
         let temporary = is_temporary.then(|| self.on_commit());
         let (query, constraints) = match listed {
             Some(listed) => listed,
@@ -122,7 +149,7 @@ impl Reader<'_> {
             }
             None => return self.expected("AS or a list of columns"),
         };
-        Ok(NewTable { name, if_not_exists, replaces, query, constraints, checks, temporary })
+        Ok(NewTable { name, if_not_exists, replaces, query, constraints, checks, later, temporary })
     }
 
     fn on_commit(&mut self) -> OnCommit {
@@ -140,18 +167,28 @@ impl Reader<'_> {
     fn table_columns(
         &mut self,
         checks: &mut Vec<Check>,
+        later: &mut Vec<TableChange>,
     ) -> Result<(Query, Vec<Constraints>), Problem> {
         let (at, mut columns, mut keys) = (self.here(), Vec::new(), Vec::new());
         self.list(|reader| {
             if let Some(check) = reader.check()? {
                 checks.push(check);
-            } else if let Some(key) = reader.table_key()? {
-                keys.push(key);
+            } else if let Some(changes) = reader.table_constraint()? {
+                for change in changes {
+                    match change {
+                        TableChange::AddKey(key) => keys.push(key),
+                        other => later.push(other),
+                    }
+                }
             } else {
-                columns.push(reader.listed(checks)?);
+                let mut column = reader.listed(checks)?;
+                later.append(&mut column.later);
+                columns.push(column);
             }
             Ok(())
         })?;
+        // A foreign key may need a later constraint of its own table.
+        later.sort_by_key(|change| matches!(change, TableChange::AddForeignKey(_)));
         if keys.len() + columns.iter().filter(|column| column.constraints.key.is_some()).count() > 1
         {
             return Err(Problem::Other(
@@ -196,80 +233,109 @@ impl Reader<'_> {
         Ok(Some(Check { name, condition, ..Check::default() }))
     }
 
-    /// The columns of `PRIMARY KEY (…)`, if that follows.
-    fn table_key(&mut self) -> Result<Option<Vec<String>>, Problem> {
-        if self.takes(&[CONSTRAINT]) {
-            self.parser.parse_identifier()?;
-        }
-        self.refuse(&[UNIQUE, FOREIGN], CONSTRAINTS)?;
-        match self.takes(&[PRIMARY, KEY]).then(|| self.column_names()).transpose()? {
-            Some(key) if key.is_empty() => self.expected("a list of columns"),
-            key => Ok(key),
-        }
-    }
-
     fn listed(&mut self, checks: &mut Vec<Check>) -> Result<Listed, Problem> {
-        let (name, ty) = (self.parser.parse_identifier()?.value, self.parser.parse_data_type()?);
-        let (item, mut constraints) =
-            (format!("CAST(NULL AS {ty}) AS {}", quoted(&name)), Constraints::default());
+        let (name, mut later) = (self.parser.parse_identifier()?.value, Vec::new());
+        let item = match self.serial(&name) {
+            Some(identity) => {
+                later.push(identity);
+                null_of("bigint", &name)
+            }
+            None => null_of(&self.parser.parse_data_type()?.to_string(), &name),
+        };
+        let mut constraints = Constraints::default();
         loop {
-            self.refuse(&[UNIQUE, REFERENCES, GENERATED, COLLATE], CONSTRAINTS)?;
+            self.refuse(&[COLLATE], "texts are compared by their bytes")?;
             if let Some(check) = self.check()? {
                 checks.push(check);
-            } else if self.takes(&[PRIMARY, KEY]) {
+                continue;
+            }
+            let own = self.takes(&[CONSTRAINT]).then(|| self.folded_name()).transpose()?;
+            if self.takes(&[PRIMARY, KEY]) {
                 (constraints.key, constraints.not_null) = (Some(0), true);
+                later.extend(own.map(TableChange::NameKey));
+                self.key_clauses()?;
             } else if self.takes(&[NOT, NULL]) {
                 constraints.not_null = true;
-            } else if self.takes(&[CONSTRAINT]) {
-                self.parser.parse_identifier()?;
+            } else if let Some(change) = self.column_constraint(own, &name)? {
+                later.push(change);
             } else if self.parser.peek_keyword(DEFAULT) {
                 // As an option of a column, the expression ends before `NOT NULL`.
                 let option = self.fragment(Parser::parse_optional_column_option)?;
                 constraints.default =
                     option.get("DEFAULT".len()..).map(|text| text.trim_start().to_owned());
             } else if !self.takes(&[NULL]) {
-                return Ok(Listed { name, item, constraints });
+                return Ok(Listed { name, item, constraints, later });
             }
         }
     }
 
-    fn table_change(&mut self) -> Result<TableChange, Problem> {
-        if self.takes(&[RENAME, TO]) {
-            return self.name("table").map(TableChange::Rename);
-        }
-        if self.takes(&[DROP, CONSTRAINT]) {
+    /// One action of `ALTER TABLE`.
+    fn table_changes(&mut self) -> Result<Vec<TableChange>, Problem> {
+        Ok(vec![if self.takes(&[RENAME, TO]) {
+            TableChange::Rename(self.name("table")?)
+        } else if self.takes(&[RENAME, CONSTRAINT]) {
+            let name = self.folded_name()?;
+            self.parser.expect_keyword_is(TO)?;
+            TableChange::RenameConstraint(name, self.folded_name()?)
+        } else if self.takes(&[DROP, CONSTRAINT]) {
             let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.folded_name()?);
-            // Nothing depends on a constraint.
-            let _ = self.parser.parse_one_of_keywords(&[RESTRICT, CASCADE]);
-            return Ok(TableChange::DropCheck { name, if_exists });
-        }
-        let verb = self.parser.expect_one_of_keywords(&[ADD, DROP, RENAME, ALTER])?;
-        if verb == ADD
-            && let Some(check) = self.check()?
-        {
-            return Ok(TableChange::AddCheck(check));
-        }
-        if verb == ADD
-            && let Some(key) = self.table_key()?
-        {
-            return Ok(TableChange::AddKey(key));
-        }
+            TableChange::DropConstraint { name, if_exists, cascade: self.cascades() }
+        } else if self.storage_change()? {
+            TableChange::Tuning
+        } else if !self.takes(&[ADD]) {
+            self.column_change()?
+        } else if let Some(check) = self.check()? {
+            TableChange::AddCheck(check)
+        } else if let Some(changes) = self.table_constraint()? {
+            return Ok(changes);
+        } else {
+            self.new_column()?
+        }])
+    }
+
+    fn new_column(&mut self) -> Result<TableChange, Problem> {
         self.takes(&[COLUMN]);
-        if verb == ADD {
-            let mut checks = Vec::new();
-            let (if_not_exists, Listed { item, constraints, .. }) =
-                (self.takes(&[IF, NOT, EXISTS]), self.listed(&mut checks)?);
-            let query = without_rows(&item);
-            return Ok(TableChange::Add { query, constraints, checks, if_not_exists });
+        let (if_not_exists, mut checks) = (self.takes(&[IF, NOT, EXISTS]), Vec::new());
+        let Listed { name, item, mut constraints, mut later } = self.listed(&mut checks)?;
+        // The rows get their numbers first.
+        if let Some(at) =
+            later.iter().position(|change| matches!(change, TableChange::AddIdentity { .. }))
+        {
+            later[..=at].rotate_right(1);
+            later.splice(1..1, constraints.key.take().map(|_| TableChange::AddKey(vec![name])));
+            constraints.not_null = false;
         }
+        Ok(TableChange::Add {
+            query: without_rows(&item),
+            constraints,
+            checks,
+            later,
+            if_not_exists,
+        })
+    }
+
+    fn column_change(&mut self) -> Result<TableChange, Problem> {
+        let verb = self.parser.expect_one_of_keywords(&[ADD, DROP, RENAME, ALTER])?;
+        self.takes(&[COLUMN]);
         let (if_exists, column) =
             (verb == DROP && self.takes(&[IF, EXISTS]), self.parser.parse_identifier()?.value);
-        self.refuse(&[TYPE], "add a column, fill it with UPDATE, and drop the old one")?;
         Ok(if verb == DROP {
-            TableChange::Drop { column, if_exists }
+            TableChange::Drop { column, if_exists, cascade: self.cascades() }
         } else if verb == RENAME {
             self.parser.expect_keyword_is(TO)?;
             TableChange::RenameColumn { column, to: self.parser.parse_identifier()?.value }
+        } else if self.takes(&[TYPE]) || self.takes(&[SET, DATA, TYPE]) {
+            let query =
+                without_rows(&null_of(&self.parser.parse_data_type()?.to_string(), &column));
+            self.refuse(&[COLLATE], "texts are compared by their bytes")?;
+            TableChange::Type {
+                query,
+                using: self.takes(&[USING]).then(|| self.new_value()).transpose()?,
+            }
+        } else if let Some(change) = self.identity_change(&column)? {
+            change
+        } else if self.column_storage()? {
+            TableChange::Tuning
         } else {
             let is_set = self.parser.expect_one_of_keywords(&[SET, DROP])? == SET;
             if self.takes(&[NOT, NULL]) {
@@ -282,6 +348,11 @@ impl Reader<'_> {
             })
         })
     }
+}
+
+/// An item of `SELECT` with a type and a name.
+fn null_of(ty: &str, name: &str) -> String {
+    format!("CAST(NULL AS {ty}) AS {}", quoted(name))
 }
 
 fn without_rows(items: &str) -> Query {

@@ -1,31 +1,47 @@
-//! `CREATE INDEX`, `DROP INDEX` and `ANALYZE`, which tools send by themselves.
+//! What tools send beside tables and rows: indexes, comments, `ANALYZE`, and the clauses that tune PostgreSQL's storage.
 
+use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword::{
-    ANALYZE, CASCADE, CONCURRENTLY, CREATE, DROP, EXISTS, IF, INCLUDE, INDEX, NOT, ON, ONLY,
-    RESTRICT, UNIQUE, USING, VERBOSE, WHERE,
+    ALTER, ANALYZE, COLUMN, COMMENT, CONCURRENTLY, CREATE, DROP, EXISTS, IF, INCLUDE, INDEX, IS,
+    NOT, NULL, ON, RENAME, SET, TABLE, TABLESPACE, TO, UNIQUE, USING, VERBOSE, VIEW, WHERE, WITH,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
+use crate::catalog::key_prefix;
+use crate::constraints::{IndexKind, NewIndex};
 use crate::query::{Query, quoted};
+
+/// How the names of PostgreSQL's storage parameters begin.
+const STORAGE: [&str; 8] = [
+    "fillfactor",
+    "autovacuum_",
+    "toast",
+    "vacuum_",
+    "parallel_workers",
+    "log_autovacuum",
+    "deduplicate_items",
+    "fastupdate",
+];
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
     pub(super) fn about_tuning(&mut self) -> Result<Option<Statement>, Problem> {
-        let at = self.here();
         Ok(Some(if self.takes(&[CREATE, UNIQUE, INDEX]) {
-            let message =
-                "CREATE UNIQUE INDEX is not supported; write ALTER TABLE … ADD PRIMARY KEY";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            self.new_index(IndexKind::Unique)?
         } else if self.takes(&[CREATE, INDEX]) {
-            Statement::CreateIndex(self.indexed()?)
+            self.new_index(IndexKind::Plain)?
         } else if self.takes(&[DROP, INDEX]) {
             self.takes(&[CONCURRENTLY]);
-            let if_exists = self.takes(&[IF, EXISTS]);
-            self.several(|reader| reader.known_name("table"))?;
-            let _ = self.parser.parse_one_of_keywords(&[CASCADE, RESTRICT]);
-            Statement::DropIndex { if_exists }
+            let (if_exists, names) = (self.takes(&[IF, EXISTS]), self.several(Self::index_name)?);
+            Statement::DropIndex { names, if_exists, cascade: self.cascades() }
+        } else if self.takes(&[ALTER, INDEX]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.index_name()?);
+            self.parser.expect_keywords(&[RENAME, TO])?;
+            Statement::RenameIndex { name, if_exists, to: self.folded_name()? }
+        } else if self.takes(&[COMMENT, ON]) {
+            self.comment()?
         } else if self.takes(&[ANALYZE]) {
             self.takes(&[VERBOSE]);
             let has_tables = self.parser.peek_token_ref().token != Token::EOF;
@@ -35,29 +51,139 @@ impl Reader<'_> {
         }))
     }
 
-    fn indexed(&mut self) -> Result<Query, Problem> {
+    fn index_name(&mut self) -> Result<String, Problem> {
+        Ok(self.schema()? + &self.folded_name()?)
+    }
+
+    fn new_index(&mut self, kind: IndexKind) -> Result<Statement, Problem> {
         self.takes(&[CONCURRENTLY]);
-        self.takes(&[IF, NOT, EXISTS]);
-        if !self.parser.peek_keyword(ON) {
-            self.parser.parse_identifier()?;
-        }
+        let (at, if_not_exists) = (self.here(), self.takes(&[IF, NOT, EXISTS]));
+        let own = (!self.parser.peek_keyword(ON)).then(|| self.folded_name()).transpose()?;
         self.parser.expect_keyword_is(ON)?;
-        self.takes(&[ONLY]);
-        let (table, mut values) = (self.known_name("table")?, Vec::new());
-        if self.takes(&[USING]) {
-            self.parser.parse_identifier()?;
-        }
+        let (name, mut values) = (self.only_table()?, Vec::new());
+        let method = self.takes(&[USING]).then(|| self.folded_name()).transpose()?;
+        let mut index = NewIndex { name: own, kind, method, ..NewIndex::default() };
         self.list(|reader| {
-            values.push(reader.parser.parse_order_by_expr()?.expr.to_string());
+            let (value, mut rest) = (reader.parser.parse_expr()?, String::new());
+            // An operator class and an order.
+            while let Token::Word(word) = reader.parser.peek_token().token {
+                rest += &format!(" {word}");
+                reader.parser.advance_token();
+            }
+            values.push(value.to_string());
+            index.items.push(match value {
+                Expr::Identifier(column) => (Some(column.value), rest),
+                value => (None, format!("{value}{rest}")),
+            });
             Ok(())
         })?;
         if self.takes(&[INCLUDE]) {
-            values.extend(self.column_names()?.iter().map(|name| quoted(name)));
+            let included = Vec::from_iter(self.column_names()?.iter().map(|name| quoted(name)));
+            index.clauses = format!(" INCLUDE ({})", included.join(", "));
+            values.extend(included);
         }
-        if self.takes(&[WHERE]) {
-            values.push(self.fragment(Parser::parse_expr)?);
+        self.distinct_nulls()?;
+        self.storage_clauses()?;
+        let condition =
+            self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()?;
+        if kind == IndexKind::Unique
+            && (condition.is_some() || index.items.iter().any(|(column, _)| column.is_none()))
+        {
+            let message = "a unique index takes only columns, and no WHERE; keep the value in a column that is null in other rows";
+            return Err(Problem::Unsupported(message.to_owned(), at));
         }
-        Ok(selecting(values, &table))
+        index.clauses.extend(condition.iter().map(|condition| format!(" WHERE {condition}")));
+        values.extend(condition);
+        Ok(Statement::CreateIndex { query: selecting(values, &name), name, index, if_not_exists })
+    }
+
+    fn comment(&mut self) -> Result<Statement, Problem> {
+        let at = self.here();
+        let (name, column) = match self.parser.parse_one_of_keywords(&[TABLE, VIEW, COLUMN]) {
+            Some(COLUMN) => {
+                let mut parts = self.name_parts()?;
+                let (Some(column), Some(table)) = (parts.pop(), parts.pop()) else {
+                    return Err(Problem::Other("write the table before the column".to_owned(), at));
+                };
+                let schema = parts.pop().map(|schema| key_prefix(&schema)).unwrap_or_default();
+                (schema + &crate::syntax::catalog_key(&table), Some(column))
+            }
+            Some(_) => (self.known_name("table")?, None),
+            None => {
+                let message = "COMMENT ON takes a TABLE, a VIEW or a COLUMN";
+                return Err(Problem::Unsupported(message.to_owned(), at));
+            }
+        };
+        self.parser.expect_keyword_is(IS)?;
+        let text = match self.parser.peek_token().token {
+            _ if self.takes(&[NULL]) => String::new(),
+            Token::DollarQuotedString(text) => {
+                self.parser.advance_token();
+                text.value
+            }
+            _ => self.parser.parse_literal_string()?,
+        };
+        Ok(Statement::Comment { name, column, text: (!text.is_empty()).then_some(text) })
+    }
+
+    /// Names with periods between them.
+    fn name_parts(&mut self) -> Result<Vec<String>, Problem> {
+        let mut parts = vec![self.parser.parse_identifier()?.value];
+        while self.parser.consume_token(&Token::Period) {
+            parts.push(self.parser.parse_identifier()?.value);
+        }
+        Ok(parts)
+    }
+
+    /// Skips what follows a table or an index, and only says how PostgreSQL stores it.
+    pub(super) fn storage_clauses(&mut self) -> Result<(), Problem> {
+        self.takes_words("using heap");
+        self.takes_words("without oids");
+        if self.parser.peek_nth_token_ref(1).token == Token::LParen && self.takes(&[WITH]) {
+            self.storage_parameters()?;
+        }
+        if self.takes(&[TABLESPACE]) || self.takes(&[USING, INDEX, TABLESPACE]) {
+            self.parser.parse_identifier()?;
+        }
+        Ok(())
+    }
+
+    fn storage_parameters(&mut self) -> Result<(), Problem> {
+        self.list(|reader| {
+            let (at, name) = (reader.here(), reader.name_parts()?.concat().to_lowercase());
+            if !STORAGE.iter().any(|start| name.starts_with(start)) {
+                let message = format!("'{name}' is not supported; a table takes only PostgreSQL's parameters of storage, without effect");
+                return Err(Problem::Unsupported(message, at));
+            }
+            if reader.parser.consume_token(&Token::Eq) {
+                let _ = reader.parser.consume_token(&Token::Minus);
+                reader.parser.advance_token();
+            }
+            Ok(())
+        })
+    }
+
+    /// Skips such an action of `ALTER TABLE`, if one follows.
+    pub(super) fn storage_change(&mut self) -> Result<bool, Problem> {
+        if self.parser.peek_nth_token_ref(1).token == Token::LParen
+            && (self.takes(&[SET]) || self.takes_word("reset"))
+        {
+            self.storage_parameters()?;
+        } else if self.takes(&[SET, TABLESPACE]) || self.takes_words("cluster on") {
+            self.parser.parse_identifier()?;
+        } else {
+            return Ok(self.takes_words("set logged") || self.takes_words("set unlogged"));
+        }
+        Ok(true)
+    }
+
+    /// The same for `ALTER COLUMN`.
+    pub(super) fn column_storage(&mut self) -> Result<bool, Problem> {
+        if self.takes_words("set statistics") {
+            return self.integer().map(|_| true);
+        }
+        let follows = self.takes_words("set storage") || self.takes_words("set compression");
+        Ok(follows.then(|| self.parser.parse_identifier()).transpose()?.is_some())
     }
 
     fn analyzed(&mut self) -> Result<Query, Problem> {
@@ -67,6 +193,10 @@ impl Reader<'_> {
 }
 
 fn selecting(values: Vec<String>, table: &str) -> Query {
+    let table = match table.split_once('.').filter(|_| !table.contains(':')) {
+        Some((schema, name)) => format!("{}.{}", quoted(schema), quoted(name)),
+        None => quoted(table),
+    };
     let list = if values.is_empty() { "*".to_owned() } else { values.join(", ") };
-    Query::generated(format!("SELECT {list} FROM {}", quoted(table)))
+    Query::generated(format!("SELECT {list} FROM {table}"))
 }

@@ -9,8 +9,8 @@ use crate::registry::entry::{Entry, bound, rowwise};
 use crate::signature::Param::Of;
 use crate::signature::{BOOL, INT, INTS, TEXT};
 
-/// There are no comments, sequences, partitions, triggers, rules, statistics or routines.
-const ABOUT_NOTHING: &str = "obj_description col_description shobj_description pg_get_serial_sequence pg_get_partkeydef \
+/// There are no shared comments, named sequences, partitions, triggers, rules, statistics or routines.
+const ABOUT_NOTHING: &str = "shobj_description pg_get_serial_sequence pg_get_partkeydef \
     pg_get_partition_constraintdef pg_get_triggerdef pg_get_ruledef pg_get_statisticsobjdef_columns pg_get_function_result \
     pg_get_function_arguments pg_tablespace_location";
 
@@ -27,6 +27,12 @@ pub(super) static ENTRIES: &[Entry] = &[
     }),
     bound("pg_get_constraintdef", |c, name, args| {
         c.about(name, optional::<1, 1>(name, args)?.0, Constraint, |object| &object.definition)
+    }),
+    bound("obj_description", |c, name, args| {
+        c.comment(name, optional::<1, 1>(name, args)?.0, None)
+    }),
+    bound("col_description", |c, name, args| {
+        exactly(name, args).and_then(|[table, column]| c.comment(name, [table], Some(column)))
     }),
     bound("pg_get_indexdef", |c, name, args| c.index_definition(name, args)),
     bound("pg_table_is_visible", |c, name, args| c.is_visible(name, exactly(name, args)?)),
@@ -50,7 +56,7 @@ pub(super) static ENTRIES: &[Entry] = &[
         BOOL,
         |_| value(true),
     ),
-    rowwise("pg_relation_is_publishable", &[INT], BOOL, |_| value(false)),
+    rowwise("pg_relation_is_publishable pg_is_other_temp_schema", &[INT], BOOL, |_| value(false)),
     rowwise("pg_is_in_recovery", &[], BOOL, |_| value(false)),
     bound("current_schemas", |c, name, args| c.current_schemas(name, exactly(name, args)?)),
     rowwise("type_oid", &[TEXT], INT, |r| or_null(postgres::oid_named(r.text(0)).map(i64::from)))
@@ -73,8 +79,12 @@ pub(super) static ENTRIES: &[Entry] = &[
     .internal(),
     rowwise("index_column", &[TEXT, INT], TEXT, |r| {
         let Ok(at) = usize::try_from(r.number(1) - 1) else { return value(r.text(0)) };
-        let (columns, mut is_quoted) =
-            (r.text(0).split_once("btree (").and_then(|(_, all)| all.strip_suffix(')')), false);
+        let (columns, mut is_quoted) = (
+            r.text(0)
+                .split_once(" USING ")
+                .and_then(|(_, all)| all.split_once(" (")?.1.strip_suffix(')')),
+            false,
+        );
         let is_between = |c| {
             is_quoted ^= c == '"';
             c == ',' && !is_quoted

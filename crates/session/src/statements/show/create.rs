@@ -2,7 +2,7 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Check, Choice, NamedQuery, OnCommit, Privileges, Query, Settings, Shown, SqlState,
+    Check, Choice, IndexKind, NamedQuery, OnCommit, Privileges, Query, Settings, Shown, SqlState,
     StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
@@ -13,6 +13,7 @@ use crate::names::undefined;
 use crate::planner::pins::resolve_plain_view;
 use crate::planner::wanted::Wanted;
 use crate::tables::Table;
+use crate::tables::extras::{Identity, column_list};
 use crate::views::options;
 use crate::work::columns_of;
 use crate::{Answer, Run, StatementContext};
@@ -37,7 +38,14 @@ pub(crate) async fn show_create(
                 run.cx.note(&format!("the default of the column '{name}' was made after {needed}"));
             }
             note_check_settings(run.cx, &table.checks);
-            Some(table_text(&table, &settings))
+            let mut foreign = Vec::new();
+            for key in &table.extras.foreign_keys {
+                let Some(parent) = run.txn.linked_table(key.table).await? else { continue };
+                let clause =
+                    key.clause(&quoted_parts(&parent.name), [&table.columns, &parent.columns]);
+                foreign.push(format!("CONSTRAINT {} {clause}", quoted(&key.name)));
+            }
+            Some(table_text(&table, &settings, foreign))
         }
         (Shown::View, Some(object)) if object.kind == ObjectKind::View => {
             Some(plain_view_text(run, &object).await?)
@@ -140,8 +148,9 @@ fn statements_of(Settings { dialect, zone }: &Settings) -> String {
     format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
 }
 
-fn table_text(table: &Table, settings: &Settings) -> String {
-    let column = |column: &StoredColumn| {
+fn table_text(table: &Table, settings: &Settings, foreign_keys: Vec<String>) -> String {
+    let column = |(at, column): (usize, &StoredColumn)| {
+        let identity = table.extras.identity(at).map(Identity::clause).unwrap_or_default();
         let not_null = if column.constraints.not_null { " NOT NULL" } else { "" };
         let default = column.constraints.default.as_ref();
         let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
@@ -151,18 +160,39 @@ fn table_text(table: &Table, settings: &Settings) -> String {
         {
             ty.insert_str("timestamp".len(), "tz");
         }
-        format!("{} {ty}{not_null}{default}", quoted(&column.name))
+        format!("{} {ty}{identity}{not_null}{default}", quoted(&column.name))
     };
-    let mut items = Vec::from_iter(table.stored().visible().map(column));
-    items.extend((!table.key().is_empty()).then(|| format!("PRIMARY KEY ({})", list(table.key()))));
-    items.extend(table.checks.iter().map(Check::to_string));
+    let visible = table.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped());
+    let (mut items, mut later) = (Vec::from_iter(visible.map(column)), String::new());
+    let named = table.extras.key_name.as_ref().map(|name| format!("CONSTRAINT {} ", quoted(name)));
+    items.extend(
+        (!table.key().is_empty())
+            .then(|| format!("{}PRIMARY KEY ({})", named.unwrap_or_default(), list(table.key()))),
+    );
+    for index in &table.extras.indexes {
+        let columns = column_list(&table.columns, &index.columns());
+        match index.kind {
+            IndexKind::Constraint => {
+                items.push(format!("CONSTRAINT {} UNIQUE ({columns})", quoted(&index.name)))
+            }
+            _ => {
+                later +=
+                    &format!("; {}", index.statement(&quoted_parts(&table.name), &table.columns))
+            }
+        }
+    }
+    items.extend(table.checks.iter().map(Check::to_string).chain(foreign_keys));
     let (kind, on_commit) = match table.temporary {
         None => ("", ""),
         Some(OnCommit::PreserveRows) => ("TEMPORARY ", ""),
         Some(OnCommit::DeleteRows) => ("TEMPORARY ", " ON COMMIT DELETE ROWS"),
         Some(OnCommit::Drop) => ("TEMPORARY ", " ON COMMIT DROP"),
     };
-    format!("CREATE {kind}TABLE {} ({}){on_commit}", quoted_parts(&table.name), items.join(", "))
+    format!(
+        "CREATE {kind}TABLE {} ({}){on_commit}{later}",
+        quoted_parts(&table.name),
+        items.join(", ")
+    )
 }
 
 /// A name that may have its schema.

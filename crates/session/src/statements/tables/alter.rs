@@ -1,16 +1,24 @@
-//! `ALTER TABLE`. Only a new constraint, and a new column with a default, write the rows again.
+//! `ALTER TABLE`. Only a new key, check or type, and a new column with a default, write the rows again.
 
+use cortado_engine::Type;
 use cortado_engine::sql::{
-    Assignment, Constraints, HIDDEN, Query, SqlState, StoredColumn, TableChange, respelled,
+    Assignment, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange, quoted,
+    respelled,
 };
-use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
+use cortado_protocol::catalog::{Keys, Object, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
+use super::constraints::{
+    add_foreign_key, add_identity, add_index, after_rewrite, drop_constraint, drop_identity,
+    drop_of_column, is_in_text, rename_constraint,
+};
+use super::identity::{STAGED, numbers, restart};
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
 use crate::runner::writes::warn_of_values;
-use crate::statements::checks::{add_checks, drop_check};
+use crate::statements::checks::{add_checks, drop_check, no_constraint};
 use crate::statements::plain_views::{check_meanings, check_views};
-use crate::tables::Table;
+use crate::statements::relocation::follow;
+use crate::tables::{Step, Table};
 use crate::work::{PLAN, unrounded};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -26,20 +34,26 @@ pub(crate) async fn alter_table(
     if if_exists && run.txn.kind_of(name).await?.is_none() {
         return nothing_to_drop(run, Kind::Table, name, true).await;
     }
-    let mut table = target_table(run, name, &Keys::NONE).await?;
-    let old_name = table.full_name();
-    let before = table.columns.clone();
-    for change in changes {
-        apply_change(run, &mut table, change).await?;
+    if let [TableChange::Rename(to)] = changes
+        && let Some(view) =
+            run.txn.resolve(name).await?.filter(|found| found.kind == ObjectKind::View)
+    {
+        run.txn.check_definer((&view).into(), false).await?;
+        let name = claim_renamed(run, &view, to).await?;
+        let view = run.txn.object(view.id, &Keys::NONE).await?;
+        run.txn.catalog().await?.put(Object { name: name.clone(), ..view });
+        return Ok(Answer::AlteredView(name));
     }
+    let mut table = target_table(run, name, &Keys::NONE).await?;
+    let before = table.columns.clone();
+    apply_changes(run, &mut table, changes).await?;
     for (at, column) in table.columns.iter().enumerate() {
         if before.get(at).is_none_or(|old| old.name != column.name) {
-            check_meanings(run.txn, &old_name, &column.name).await?;
+            check_meanings(run.txn, &table.full_name(), &column.name).await?;
         }
     }
     check_defaults(run, &table).await?;
-    run.txn.catalog().await?.write(&table, &Keys::NONE);
-    check_views(run, vec![old_name], false).await?;
+    check_views(run, vec![table.full_name()], false).await?;
     let mut changed = before.iter().zip(&table.columns);
     let has_lost_key = changed.any(|(old, new)| old.constraints.key.is_some() && new.is_dropped());
     if has_lost_key && table.key().is_empty() {
@@ -49,49 +63,70 @@ pub(crate) async fn alter_table(
     Ok(Answer::AlteredTable(table.name))
 }
 
+/// Changes a table, and gives it to the transaction.
+pub(super) async fn apply_changes(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    changes: &[TableChange],
+) -> Result<(), Error> {
+    for change in changes {
+        Box::pin(apply_change(run, table, change)).await?;
+    }
+    run.txn.catalog().await?.write(table, &Keys::NONE);
+    Ok(())
+}
+
+/// Frees the new name of a table or a plain view, and lets the plain views that read it follow. Returns that name with its schema.
+async fn claim_renamed(run: &mut Run<'_>, old: &Object, to: &str) -> Result<String, Error> {
+    let to = schema_of(&old.name).map_or_else(|| to.to_owned(), |schema| format!("{schema}.{to}"));
+    let name = if schema_of(&to).is_some() {
+        run.txn.check_create(&to).await.map(|()| to.clone())?
+    } else if old.owner == run.txn.me() {
+        to.clone()
+    } else {
+        format!("{}:{to}", old.owner)
+    };
+    make_room(run, old.kind, &name, false, false).await?;
+    take_name(run.txn, &name).await?;
+    run.txn.catalog().await?.read_names();
+    follow(run.txn, old, &Object { name: to.clone(), ..old.clone() }).await.map(|()| to)
+}
+
 async fn apply_change(
     run: &mut Run<'_>,
     table: &mut Table,
     change: &TableChange,
 ) -> Result<(), Error> {
     match change {
-        TableChange::Add { query, constraints, checks, if_not_exists } => {
-            let ready = run.ready(PLAN, unrounded(query.clone())).await?;
-            let column =
-                ready.prepared.plan.target_columns().first().ok_or_else(Error::unexpected)?;
+        TableChange::Add { query, constraints, checks, later, if_not_exists } => {
+            let column = column_of(run, query).await?;
             if *if_not_exists && table.place(&column.name).is_ok() {
                 run.cx.note(&format!("the column '{}' exists, and stays as it is", column.name));
                 return Ok(());
             }
             let own = with_settings(run.cx, constraints.clone());
-            add_column(table, StoredColumn { constraints: own, ..column.clone() })?;
+            add_column(table, StoredColumn { constraints: own, ..column })?;
             add_checks(run, table, checks).await?;
             if !constraints.are_none() || !checks.is_empty() {
-                rewrite(run, table, true).await?;
+                rewrite(run, table, table.copy(true)).await?;
             }
+            Box::pin(apply_changes(run, table, later)).await?;
         }
-        TableChange::Drop { column, if_exists: true } if table.place(column).is_err() => {
+        TableChange::Drop { column, if_exists: true, .. } if table.place(column).is_err() => {
             run.cx.note(&format!("there is no column '{column}'"));
         }
-        TableChange::Drop { column, .. } => drop_column(run.cx, table, table.place(column)?)?,
+        TableChange::Drop { column, cascade, .. } => {
+            let at = table.place(column)?;
+            drop_of_column(run, table, at, *cascade).await?;
+            drop_column(run.cx, table, at)?;
+        }
         TableChange::RenameColumn { column, to } => rename_column(run.cx, table, column, to)?,
         TableChange::Rename(to) if table.temporary.is_some() => {
             check_free_temporary(run.txn, to)?;
             table.name.clone_from(to);
         }
         TableChange::Rename(to) => {
-            let to = &schema_of(&table.name)
-                .map_or_else(|| to.clone(), |schema| format!("{schema}.{to}"));
-            let name = if schema_of(to).is_some() {
-                run.txn.check_create(to).await.map(|()| to.clone())?
-            } else if table.owner == run.txn.me() {
-                to.clone()
-            } else {
-                format!("{}:{to}", table.owner)
-            };
-            make_room(run, ObjectKind::Table, &name, false, false).await?;
-            take_name(run.txn, &name).await?;
-            table.name.clone_from(to);
+            table.name = claim_renamed(run, &table.object(), to).await?;
         }
         TableChange::AddKey(columns) => {
             check_no_key(table)?;
@@ -99,18 +134,73 @@ async fn apply_change(
                 let own = constraints_of(table, column)?;
                 (own.key, own.not_null) = (Some(place), true);
             }
-            rewrite(run, table, false).await?;
+            rewrite(run, table, table.copy(false)).await?;
         }
         TableChange::AddCheck(check) => {
             add_checks(run, table, std::slice::from_ref(check)).await?;
-            rewrite(run, table, false).await?;
+            rewrite(run, table, table.copy(false)).await?;
         }
-        TableChange::DropCheck { name, if_exists } => drop_check(run.cx, table, name, *if_exists)?,
+        TableChange::NameKey(name) if table.key_name().as_ref() == Some(name) => {}
+        TableChange::NameKey(name) => table.extras.key_name = Some(name.clone()),
+        TableChange::AddIndex(index) => add_index(run, table, index).await?,
+        TableChange::AddForeignKey(key) => add_foreign_key(run, table, key).await?,
+        TableChange::DropConstraint { name, if_exists, cascade } => {
+            if !drop_constraint(run, table, name, *cascade).await? {
+                drop_check(run.cx, table, name, *if_exists)?;
+            }
+        }
+        TableChange::RenameConstraint(name, to) => {
+            if !rename_constraint(run, table, name, to).await? {
+                return Err(Error::coded(SqlState::UNDEFINED_OBJECT, no_constraint(table, name)));
+            }
+        }
+        TableChange::Type { query, using } => retype(run, table, query, using.as_deref()).await?,
+        TableChange::AddIdentity { column, numbering, is_new } => {
+            let at = table.place(column)?;
+            if !is_new && !table.columns[at].constraints.not_null {
+                let message = format!(
+                    "an identity takes no null; first SET NOT NULL on the column '{column}'"
+                );
+                return Err(Error::coded(SqlState::WRONG_STATE, message));
+            }
+            let (before, identity) =
+                (table.clone(), add_identity(run, table, at, *numbering).await?);
+            table.columns[at].constraints.not_null = true;
+            if *is_new {
+                let values =
+                    [(at, numbers(run, table, &identity, table.stored().rows(), "").await?)];
+                rewrite(run, table, table.filled_from(&before, STAGED, &values)).await?;
+            }
+        }
+        TableChange::DropIdentity { column, if_exists } => match identity_of(table, column) {
+            Err(error) if *if_exists && error.code() == SqlState::WRONG_STATE => {
+                run.cx.note(&error.to_string())
+            }
+            found => drop_identity(run, table, table.extras.identities[found?].column).await?,
+        },
+        TableChange::SetGenerated(column, generated) => {
+            let at = identity_of(table, column)?;
+            table.extras.identities[at].numbering.generated = *generated;
+        }
+        TableChange::Restart(column, first) => {
+            restart(run, table, identity_of(table, column)?, *first).await?
+        }
+        TableChange::Tuning => {}
         TableChange::Default(Assignment { column, value }) => {
+            let at = table.place(column)?;
+            match table.extras.identity(at).map(|own| own.numbering.generated) {
+                Some(Generated::Serial) => drop_identity(run, table, at).await?,
+                Some(_) => return Err(is_identity(column)),
+                None => {}
+            }
             let own = constraints_of(table, column)?;
             *own = with_settings(run.cx, Constraints { default: value.clone(), ..own.clone() });
         }
         TableChange::NotNull { column, is_set } => {
+            let identity = table.extras.identity(table.place(column)?);
+            if !is_set && identity.is_some_and(|own| own.numbering.generated != Generated::Serial) {
+                return Err(is_identity(column));
+            }
             let own = constraints_of(table, column)?;
             if own.key.is_some() && !is_set {
                 return Err(invalid(format!(
@@ -118,16 +208,62 @@ async fn apply_change(
                 )));
             }
             if !std::mem::replace(&mut own.not_null, *is_set) && *is_set {
-                rewrite(run, table, false).await?;
+                rewrite(run, table, table.copy(false)).await?;
             }
         }
     }
     Ok(())
 }
 
+fn is_identity(column: &str) -> Error {
+    Error::coded(
+        SqlState::SYNTAX,
+        format!("the column '{column}' is an identity; first write DROP IDENTITY"),
+    )
+}
+
+/// The index of a column's identity.
+fn identity_of(table: &Table, column: &str) -> Result<usize, Error> {
+    let at = table.place(column)?;
+    let found = table.extras.identities.iter().position(|own| own.column == at);
+    found.ok_or_else(|| {
+        Error::coded(SqlState::WRONG_STATE, format!("the column '{column}' is no identity"))
+    })
+}
+
+/// The one column of a query without rows.
+async fn column_of(run: &mut Run<'_>, query: &Query) -> Result<StoredColumn, Error> {
+    let ready = run.ready(PLAN, unrounded(query.clone())).await?;
+    ready.prepared.plan.target_columns().first().cloned().ok_or_else(Error::unexpected)
+}
+
+/// Gives a column another type. Its values are converted as an `INSERT` would do that.
+async fn retype(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    query: &Query,
+    using: Option<&str>,
+) -> Result<(), Error> {
+    let (StoredColumn { name, ty, declared, .. }, before) =
+        (column_of(run, query).await?, table.clone());
+    let at = table.place(&name)?;
+    if ty != Type::Int && table.extras.identity(at).is_some() {
+        return Err(is_identity(&name));
+    }
+    let own = &mut table.columns[at];
+    if using.is_none() && (own.ty, own.declared) == (ty, declared) {
+        return Ok(());
+    }
+    (own.ty, own.declared) = (ty, declared);
+    let values = [(at, using.map_or_else(|| quoted(&own.name), str::to_owned))];
+    table.content.ranges.clear();
+    rewrite(run, table, table.filled_from(&before, before.bare_name(), &values)).await?;
+    after_rewrite(run, table, at).await
+}
+
 /// Checks and writes all rows again. Unfinished loads would escape that, so they are given up.
-async fn rewrite(run: &mut Run<'_>, table: &mut Table, is_added: bool) -> Result<(), Error> {
-    let written = run.write(table, table.copy(is_added)).await?;
+async fn rewrite(run: &mut Run<'_>, table: &mut Table, step: Step) -> Result<(), Error> {
+    let written = run.write(table, step).await?;
     warn_of_values(run.cx, table, &written.misfits);
     let transaction = run.txn.catalog().await?;
     transaction.truncate(table);
@@ -212,7 +348,10 @@ fn rename_column(
 ) -> Result<(), Error> {
     let (at, old) = (table.place(column)?, table.fields());
     check_name(table, to, at)?;
-    to.clone_into(&mut table.columns[at].name);
+    let name = std::mem::replace(&mut table.columns[at].name, to.to_owned());
+    if let Some(index) = table.extras.indexes.iter().find(|index| is_in_text(index, &name)) {
+        cx.warn(&format!("the index '{}' keeps its text, which has the name '{name}'", index.name));
+    }
     let new = table.fields();
     for check in &mut table.checks {
         *check =
@@ -224,9 +363,6 @@ fn rename_column(
 fn drop_column(cx: StatementContext<'_>, table: &mut Table, at: usize) -> Result<(), Error> {
     if table.names().count() == 1 {
         return Err(invalid("a table needs a column; write DROP TABLE".to_owned()));
-    }
-    if table.columns[at].constraints.key.is_some() {
-        table.columns.iter_mut().for_each(|column| column.constraints.key = None);
     }
     let column = &mut table.columns[at];
     for check in table.checks.extract_if(.., |check| check.columns.contains(&column.name)) {

@@ -62,7 +62,7 @@ pub(crate) async fn compact(run: &mut Run<'_>, table: JobId) -> Result<(), Error
 /// Merges the small parts of tables whose compaction is behind. That slows their writers down.
 pub(crate) async fn compact_crowded(run: &mut Run<'_>, tables: Vec<JobId>) {
     for table in tables {
-        let merge = run.txn.shared().merge_of(table);
+        let merge = run.txn.shared().turn_of(table);
         let Ok(_turn) = merge.try_lock() else {
             // Only one of them could commit.
             drop(tokio::time::timeout(MERGE_TIME, merge.lock()).await);

@@ -6,16 +6,18 @@
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
     self, Catalog, Choice, Constraints, Declared, Duplicates, Insert, Loaded, NewTable, OnConflict,
-    Query, SqlState, StoredColumn, Work,
+    Query, StoredColumn, Work, key_of,
 };
 use cortado_protocol::catalog::{Content, Keys, ObjectKind, schema_of};
-use cortado_protocol::part::Part;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
-use super::alter::{check_defaults, with_settings};
+use super::alter::{apply_changes, check_defaults, with_settings};
+use super::conflicts::{arbiters, free_rows};
+use super::identity::{STAGED, numbers_for, unnumbered};
+use super::integrity::follow_changes;
 use super::returning::returned_rows;
-use super::update::{check_keys, replace_rows, store_table};
+use super::update::{Replaced, check_keys, replace_rows, store_table};
 use crate::context::{Rest, StatementContext};
 use crate::job::{Job, Purpose};
 use crate::listener::Warnings;
@@ -28,11 +30,13 @@ use crate::runner::writes::warn_of_values;
 use crate::statements::checks::add_checks;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;
+use crate::tables::delta::Delta;
 use crate::work::columns_of;
 use crate::{Answer, Run};
 
 pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<Answer, Error> {
-    let NewTable { name, if_not_exists, replaces, query, constraints, checks, temporary } = new;
+    let NewTable { name, if_not_exists, replaces, query, constraints, checks, later, temporary } =
+        new;
     let has_room = match temporary {
         Some(_) => make_temporary_room(run, name, *if_not_exists, *replaces)?,
         None if *replaces && run.txn.temporary().named(name).is_some() => {
@@ -57,6 +61,7 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
     if !replaces
         && schema_of(name).is_none()
         && checks.is_empty()
+        && later.is_empty()
         && constraints.iter().all(|own| own.are_none())
         && let Some(answer) = try_load(run, &mut table, &[], query).await?
     {
@@ -68,7 +73,12 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
         run.with(StatementContext { rest: Some(&rest), ..run.cx }).write(&mut table, step).await?;
     // Only a list of columns has these, so there are no rows.
     add_checks(run, &mut table, checks).await?;
-    create_with(run, table, constraints, &new).await
+    let (id, answer) = (table.id, create_with(run, table, constraints, &new).await?);
+    if !later.is_empty() {
+        let mut table = run.txn.table(id, &Keys::NONE).await?;
+        Box::pin(apply_changes(run, &mut table, later)).await?;
+    }
+    Ok(answer)
 }
 
 /// Creates a table from staged rows.
@@ -85,7 +95,7 @@ pub(super) async fn create_with(
     run.describe_own_load(&table, new);
     table.append_load(new);
     let gone = match table.temporary {
-        Some(_) => drop_temporary(run.txn, &table.name).await.map(|_| Vec::new())?,
+        Some(_) => drop_temporary(run.txn, &table.name).await.map(|()| Vec::new())?,
         None => {
             let old = replaced(run.txn, &table.name).await?;
             hand_over(run.txn, old.as_ref(), &table.object(), false).await?;
@@ -100,7 +110,8 @@ pub(super) async fn create_with(
 pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<Answer, Error> {
     let mut table = target_table(run, &insert.name, &Keys::NONE).await?;
     run.cx.env.input.as_ref().map_or(Ok(()), |input| input.check(&table, &insert.columns))?;
-    let conflict = conflict_of(&table, insert)?;
+    let keys = insert.on_conflict.as_ref().map_or(Ok(Vec::new()), |own| arbiters(&table, own))?;
+    let conflict = insert.on_conflict.as_ref().filter(|_| !keys.is_empty());
     let (given, query) = match &insert.query {
         None => (
             table.names().take(1).map(str::to_owned).collect(),
@@ -126,6 +137,22 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     };
     let queries =
         if insert.query.is_some() { insert.queries() } else { std::slice::from_ref(query) };
+    let is_by_index = conflict.is_some() && keys != [key_of(&table.columns)];
+    if is_by_index || !table.extras.identities.is_empty() {
+        let mut target = if is_by_index { table.in_order() } else { table.clone() };
+        let rows = stage_numbered(run, &mut target, insert, (given, queries), duplicates);
+        let new = Box::pin(rows).await?;
+        table.widen(&new.columns)?;
+        run.describe_own_load(&table, &new);
+        let answer = match conflict.filter(|_| is_by_index) {
+            Some(conflict) => {
+                Box::pin(add_by_index(run, &mut table, &new, &insert.alias, (conflict, &keys)))
+                    .await?
+            }
+            None => add_rows(run, &mut table, &new, &insert.alias, conflict).await?,
+        };
+        return Ok(detached_or(run, answer));
+    }
     let rest =
         Rest::Insert { table: table.id, alias: insert.alias.clone(), conflict: conflict.cloned() };
     let staging = StatementContext { rest: Some(&rest), ..run.cx };
@@ -138,6 +165,26 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
 fn detached_or(run: &Run<'_>, answer: Answer) -> Answer {
     let load = run.runner.intake().load.filter(|_| run.cx.env.options.detach);
     load.map_or(answer, |load| Answer::Detached(load.job()))
+}
+
+/// Like [`stage_rows`], and gives the rows the numbers that they lack. No other client can resume that.
+async fn stage_numbered(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    insert: &Insert,
+    (given, queries): (Vec<String>, &[Query]),
+    duplicates: Duplicates,
+) -> Result<Written, Error> {
+    if table.extras.identities.is_empty() {
+        return stage_rows(run, table, given, queries, duplicates).await;
+    }
+    let mut loose = unnumbered(table);
+    let staged = stage_rows(run, &mut loose, given.clone(), queries, Duplicates::Keep).await?;
+    let loose = loose.with_only(staged.rows);
+    let numbers = numbers_for(run, &loose, insert, &given).await?;
+    table.widen(&staged.columns)?;
+    let step = table.filled_from(&loose, STAGED, &numbers).with(duplicates);
+    Ok(Written { misfits: staged.misfits, ..run.aside().write(table, step).await? })
 }
 
 /// Makes one part of the rows of some queries.
@@ -176,28 +223,74 @@ pub(super) async fn add_rows(
     alias: &str,
     conflict: Option<&OnConflict>,
 ) -> Result<Answer, Error> {
-    let mut written = run.txn.keys_of(table, new.rows);
-    if !table.key().is_empty() {
-        run.txn.catalog().await?.read(table.id, &written);
-    }
-    let (mut inserted, mut updated, mut is_checked) = (new.clone(), Part::default(), false);
+    let written = depend_on_keys(run, table, new).await?;
+    let (mut inserted, mut replaced, mut is_checked) = (new.clone(), None, false);
     if let Some(conflict) = conflict {
         (inserted, is_checked) = (run.aside().write(table, table.unmatched(new)).await?, true);
         if !conflict.assignments.is_empty() {
             let step = table.upsert(new, alias, conflict)?;
-            let (replaced, keys) = replace_rows(run, table, step, &conflict.assignments).await?;
-            updated = replaced.rows;
-            written.add(&keys);
+            replaced = Some(replace_rows(run, table, step, &conflict.assignments).await?);
             is_checked = !table.is_key_among(&conflict.assignments);
         }
     }
     if !is_checked {
         check_keys(run, table, &inserted).await?;
     }
+    append_rows(run, table, &inserted, replaced, written).await
+}
 
-    table.append_load(&inserted);
+/// The same if `ON CONFLICT` takes unique indexes. The staged rows are [in their order](Table::in_order).
+async fn add_by_index(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    new: &Written,
+    alias: &str,
+    (conflict, keys): (&OnConflict, &[Vec<usize>]),
+) -> Result<Answer, Error> {
+    let (updates, mut replaced) = (!conflict.assignments.is_empty(), None);
+    let free = free_rows(run, table, new, keys, updates).await?;
+    if let [key] = keys
+        && updates
+        && free.stored().rows() < new.rows.rows
+    {
+        // An index does not say where its rows are.
+        run.txn.catalog().await?.read(table.id, &Keys::All);
+        let step = table.upsert_by(key, new, alias, conflict)?;
+        replaced = Some(replace_rows(run, table, step, &conflict.assignments).await?);
+    }
+    let inserted = run.aside().write(table, table.filled_from(&free, STAGED, &[])).await?;
+    let written = depend_on_keys(run, table, &inserted).await?;
+    check_keys(run, table, &inserted).await?;
+    append_rows(run, table, &inserted, replaced, written).await
+}
+
+/// Returns the keys of some new rows, which no other transaction may take first.
+async fn depend_on_keys(run: &mut Run<'_>, table: &Table, new: &Written) -> Result<Keys, Error> {
+    let keys = run.txn.keys_of(table, new.rows);
+    if !table.key().is_empty() {
+        run.txn.catalog().await?.read(table.id, &keys);
+    }
+    Ok(keys)
+}
+
+/// Appends rows whose keys are checked, beside those that the statement has updated.
+async fn append_rows(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    inserted: &Written,
+    replaced: Option<Replaced>,
+    mut written: Keys,
+) -> Result<Answer, Error> {
+    let updated = replaced.as_ref().map(|replaced| replaced.written.rows).unwrap_or_default();
+    replaced.iter().for_each(|replaced| written.add(&replaced.keys));
+    table.append_load(inserted);
     let returned = returned_rows(run, table, &[updated, inserted.rows]).await?;
     store_table(run, table, &written).await?;
+    if table.extras.are_binding() {
+        let new = (inserted.rows.rows > 0).then(|| Delta::inserted(table, inserted.rows));
+        let deltas = replaced.and_then(|replaced| replaced.delta).into_iter().chain(new).collect();
+        Box::pin(follow_changes(run, table.id, deltas)).await?;
+    }
     let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
     Ok(returned.unwrap_or(Answer::Inserted { table, rows }))
 }
@@ -219,6 +312,7 @@ async fn try_load(
         || run.txn.principal().caller.may_with(Right::Change, &table.owner).is_err()
         || run.cx.env.input.is_some()
         || !table.checks.is_empty()
+        || table.extras.are_binding()
         || table.columns.iter().any(is_checked)
     {
         return Ok(None);
@@ -267,25 +361,4 @@ async fn run_load(
     } else {
         Answer::Inserted { table, rows }
     })
-}
-
-/// The `ON CONFLICT` of a statement, if it can apply.
-fn conflict_of<'i>(table: &Table, insert: &'i Insert) -> Result<Option<&'i OnConflict>, Error> {
-    let (Some(conflict), key) = (&insert.on_conflict, table.key()) else { return Ok(None) };
-    let column = |name: &String| Ok(&*table.columns[table.place(name)?].name);
-    let named = conflict.key.iter().map(column).collect::<Result<Vec<_>, Error>>()?;
-    let advice = match key.is_empty() {
-        true if named.is_empty() && conflict.assignments.is_empty() => return Ok(None),
-        true => "has none; add one with ALTER TABLE … ADD PRIMARY KEY".to_owned(),
-        false
-            if named.is_empty()
-                || named.len() == key.len() && key.iter().all(|name| named.contains(name)) =>
-        {
-            return Ok(Some(conflict));
-        }
-        false => format!("has ({})", key.join(", ")),
-    };
-    let message =
-        format!("ON CONFLICT takes the primary key, and the table '{}' {advice}", table.name);
-    Err(Error::coded(SqlState::NO_SUCH_KEY, message))
 }

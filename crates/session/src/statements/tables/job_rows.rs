@@ -7,6 +7,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, requests};
 
+use super::integrity::{check_suspects, follow_changes};
 use super::update::{replace_rows, store_table};
 use crate::statements::dependents::drop_readers;
 use crate::statements::plain_views::check_views;
@@ -136,10 +137,13 @@ async fn remove_rows(run: &mut Run<'_>, load: JobId) -> Result<bool, Error> {
     for (_, id) in run.txn.all(ObjectKind::Table).await? {
         let Some(some) = parts_since(run.txn, id, load).await? else { continue };
         let mut table = run.txn.table(id, &Keys::NONE).await?;
-        if replace_rows(run, &mut table, some.change(&delete)?, &[]).await?.0.mask.rows > 0 {
+        let replaced = replace_rows(run, &mut table, some.change(&delete)?, &[]).await?;
+        if replaced.written.mask.rows > 0 {
             table.content.counters.loads = table.content.counters.loads.saturating_sub(1);
             run.txn.catalog().await?.read(id, &Keys::All);
             store_table(run, &mut table, &Keys::All).await?;
+            follow_changes(run, id, replaced.delta.into_iter().collect()).await?;
+            check_suspects(run, false).await?;
             return run.txn.commit().await.map(|_| true);
         }
     }

@@ -7,31 +7,41 @@ use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use super::compaction::merge_parts;
+use super::identity::restart;
+use super::integrity::follow_changes;
 use super::returning::returned_rows;
-use crate::names::target_table;
+use crate::names::{check_target, target_table};
 use crate::runner::writes::warn_of_values;
+use crate::tables::delta::Delta;
+use crate::tables::key_steps::DeltaStep;
 use crate::tables::{Step, Table, compaction};
 use crate::work::work_of;
 use crate::{Answer, Run};
 
 pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {
+    let mut table = target_table(run, &change.name, &Keys::NONE).await?;
     if change.assignments.is_empty()
         && change.others.is_none()
         && change.condition.is_none()
         && change.returning.is_none()
         && run.cx.with.is_none()
+        && table.extras.referrers.is_empty()
     {
-        return truncate(run, std::slice::from_ref(&change.name)).await;
+        let rows = empty(run, &mut table).await?;
+        return Ok(Answer::Deleted { table: change.name.clone(), rows });
     }
-    let mut table = target_table(run, &change.name, &Keys::NONE).await?;
     let mut step = table.change(change)?;
     if let Some(original) = run.cx.original(table.id) {
         step = table.as_of(original, step);
     }
-    let (written, keys) = replace_rows(run, &mut table, step, &change.assignments).await?;
+    let Replaced { written, keys, delta } =
+        replace_rows(run, &mut table, step, &change.assignments).await?;
     let (rows, returned) = (written.mask.rows, returned_rows(run, &table, &[written.rows]).await?);
     if rows > 0 {
         store_table(run, &mut table, &keys).await?;
+    }
+    if let Some(delta) = delta {
+        Box::pin(follow_changes(run, table.id, vec![delta])).await?;
     }
     let table = table.name;
     Ok(returned.unwrap_or(if change.assignments.is_empty() {
@@ -41,24 +51,77 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
     }))
 }
 
-pub(crate) async fn truncate(run: &mut Run<'_>, names: &[String]) -> Result<Answer, Error> {
-    let mut rows = 0;
+pub(crate) async fn truncate(
+    run: &mut Run<'_>,
+    names: &[String],
+    restarts: bool,
+    cascade: bool,
+) -> Result<Answer, Error> {
+    let (mut rows, mut ids) = (0, Vec::new());
     for name in names {
-        let mut table = target_table(run, name, &Keys::All).await?;
-        rows += table.stored().rows();
-        run.txn.catalog().await?.truncate(&mut table);
+        ids.push(target_table(run, name, &Keys::All).await?.id);
+    }
+    for at in 0.. {
+        let Some(id) = ids.get(at) else { break };
+        let mut table = run.txn.table(*id, &Keys::All).await?;
+        for id in &table.extras.referrers {
+            if !ids.contains(id)
+                && let Some(child) = run.txn.linked_table(*id).await?
+            {
+                if !cascade {
+                    let message = format!(
+                        "the table '{}' references '{}'; name both, or write CASCADE",
+                        child.name, table.name
+                    );
+                    return Err(Error::coded(SqlState::UNSUPPORTED, message));
+                }
+                check_target(run, (&child.object()).into()).await?;
+                run.cx.note(&format!("the table '{}' is emptied, too", child.name));
+                ids.push(*id);
+            }
+        }
+        for at in (0..table.extras.identities.len()).take_while(|_| restarts) {
+            run.txn.check_definer((&table.object()).into(), false).await?;
+            restart(run, &mut table, at, None).await?;
+        }
+        rows += empty(run, &mut table).await?;
     }
     Ok(Answer::Deleted { table: names.join(", "), rows })
 }
 
-/// Masks some rows of a table, and appends those that these assignments make of them. Also returns the keys of both.
+/// Removes all rows of a table and of its indexes. Returns their number.
+async fn empty(run: &mut Run<'_>, table: &mut Table) -> Result<u64, Error> {
+    for (_, companion) in table.extras.uniques() {
+        let mut index = run.txn.table(companion, &Keys::All).await?;
+        run.txn.catalog().await?.truncate(&mut index);
+    }
+    let rows = table.stored().rows();
+    run.txn.catalog().await?.truncate(table);
+    Ok(rows)
+}
+
+/// What an update or a deletion has done.
+pub(super) struct Replaced {
+    pub(super) written: Written,
+    /// Those of the masked rows and of the new ones.
+    pub(super) keys: Keys,
+    /// What indexes and foreign keys need of it.
+    pub(super) delta: Option<Delta>,
+}
+
+/// Masks some rows of a table, and appends those that these assignments make of them.
 pub(super) async fn replace_rows(
     run: &mut Run<'_>,
     table: &mut Table,
     step: Step,
     assignments: &[Assignment],
-) -> Result<(Written, Keys), Error> {
+) -> Result<Replaced, Error> {
+    let (wanted, mut delta) = (table.delta_step(&step, assignments)?, None);
     let written = run.write(table, step).await?;
+    if let Some(DeltaStep { mut table, step, kind }) = wanted.filter(|_| written.mask.rows > 0) {
+        let pairs = Box::pin(run.aside().write(&mut table, step)).await?;
+        delta = Some(Delta { rows: table.only(&[pairs.rows]), kind });
+    }
     warn_of_values(run.cx, table, &written.misfits);
     let mut keys = run.txn.keys_of(table, written.rows);
     let transaction = run.txn.catalog().await?;
@@ -77,7 +140,7 @@ pub(super) async fn replace_rows(
     if !assignments.is_empty() {
         table.append(written.rows);
     }
-    Ok((written, keys))
+    Ok(Replaced { written, keys, delta })
 }
 
 /// Fails if a new mask names a row that an earlier part of the statement has changed.

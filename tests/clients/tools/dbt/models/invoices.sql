@@ -1,0 +1,2 @@
+{{ config(materialized='incremental', unique_key=['subject', 'month']) }}
+SELECT * FROM {{ ref('priced') }}

@@ -1,0 +1,1 @@
+SELECT subject, amount FROM {{ ref('revenue') }} WHERE amount > 10
