@@ -21,15 +21,15 @@ def first_host(url: str) -> str:
     return re.sub(",[^/]*", "", url)
 
 
-def outcomes(url, statements):
-    """Each statement with its sorted rows, its count or its SQLSTATE."""
+def outcomes(url, statements, arrange=lambda rows: sorted(rows, key=repr)):
+    """Each statement with its rows, its count or its SQLSTATE."""
 
     def outcome(statement):
         try:
             cursor = connection.execute(statement)
         except psycopg.Error as error:
             return error.sqlstate
-        return sorted(cursor.fetchall(), key=repr) if cursor.description else cursor.rowcount
+        return arrange(cursor.fetchall()) if cursor.description else cursor.rowcount
 
     with psycopg.connect(url, autocommit=True) as connection:
         return [(statement, outcome(statement)) for statement in statements]

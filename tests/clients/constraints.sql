@@ -82,7 +82,8 @@ COMMIT
 DELETE FROM tree WHERE id = 1
 SELECT * FROM tree
 -- Migrations
-CREATE UNLOGGED TABLE items (name text, price text) WITH (fillfactor = 100)
+CREATE UNLOGGED TABLE quick (n bigint)
+CREATE TABLE items (name text, price text) WITH (fillfactor = 100)
 INSERT INTO items VALUES ('tea', '1.5'), ('tea', '1.50'), ('rye', '3')
 ALTER TABLE items ADD UNIQUE (name)
 ALTER TABLE ONLY items ADD CONSTRAINT one_price UNIQUE (price)

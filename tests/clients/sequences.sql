@@ -40,7 +40,7 @@ INSERT INTO bills VALUES (nextval('numbers'), DEFAULT, 'c'), (nextval('numbers')
 INSERT INTO refunds SELECT nextval('numbers') FROM bills WHERE note < 'c' RETURNING id
 INSERT INTO refunds VALUES (currval(pg_get_serial_sequence('bills', 'own'))) RETURNING id
 UPDATE bills SET id = nextval('numbers') WHERE note = 'a' RETURNING id
-UPDATE bills SET own = DEFAULT WHERE note = 'b' RETURNING own
+UPDATE bills SET own = nextval('bills_own_seq') WHERE note = 'b' RETURNING own
 SELECT pg_get_serial_sequence('bills', 'own'), pg_get_serial_sequence('bills', 'id')
 SELECT setval(pg_get_serial_sequence('"bills"', 'own'), coalesce(max(own), 1), max(own) IS NOT NULL) FROM bills
 INSERT INTO bills (note) VALUES ('e') RETURNING own

@@ -141,3 +141,32 @@ def test_asyncpg_with_its_pool(alike):
                 return rows + [(of.get_parameters(), of.get_attributes()) for of in prepared]
 
     alike(lambda url: asyncio.run(use(url)))
+
+
+def test_what_the_revised_dialect_corrects(alike, url):
+    lines = Path(__file__).with_name("revised.sql").read_text().splitlines()[1:]
+    alike(lambda url: outcomes(url, lines, list))
+    outer = "SELECT (SELECT max((SELECT i.n FROM t AS i WHERE i.id = o.id))) FROM t AS o"
+    assert outcomes(url, [outer]) == [(outer, "0A000")]
+
+
+def test_intervals_in_the_style_of_iso_8601(alike):
+    values = "'0', '1 year 2 months -3 days 04:05:06.5', '-0.25 seconds', '100 hours'"
+
+    def use(url):
+        with psycopg.connect(url) as connection:
+            connection.execute("SET intervalstyle = iso_8601")
+            result = connection.execute(f"SELECT ARRAY[{values}]::interval[], interval '-1 month'").pgresult
+            yield from (result.get_value(0, column) for column in range(2))
+
+    alike(use)
+
+
+def test_a_result_describes_declared_digits(shop):
+    def use(url):
+        with psycopg.connect(url) as connection:
+            by_key = "SELECT price FROM offered WHERE model = %s", ["large"]
+            for query, values in [("SELECT price, -price FROM prices", None), by_key]:
+                yield [(column.precision, column.scale) for column in connection.execute(query, values).description]
+
+    shop(use)

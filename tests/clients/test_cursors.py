@@ -8,7 +8,7 @@ import asyncpg
 import psycopg
 import psycopg2
 import pytest
-from conftest import Alike
+from conftest import Alike, outcomes
 from test_alike import outcome
 from test_psql import psql
 
@@ -52,3 +52,10 @@ def test_other_cursors_and_too_many_are_refused(url: str) -> None:
             assert outcome(connection, statement)[1] == "0A000"
         with pytest.raises(psycopg.Error, match="at most 16 cursors"):
             connection.execute("; ".join(f"DECLARE c{n} CURSOR FOR SELECT 1" for n in range(17)))
+
+
+def test_a_held_cursor_outlasts_a_commit_and_no_rollback(alike):
+    held, listed = "DECLARE {} CURSOR WITH HOLD FOR VALUES (1), (2), (3)", "SELECT name, is_holdable FROM pg_cursors"
+    script = [held.format("alone"), "BEGIN", held.format("kept"), "DECLARE brief CURSOR FOR VALUES (1)", "FETCH kept", listed]
+    script += ["COMMIT", "BEGIN", held.format("lost"), "FETCH kept", "ROLLBACK", "FETCH ALL kept", "FETCH lost", "CLOSE alone"]
+    alike(lambda url: [outcome for outcome in outcomes(url, [*script, listed]) if not outcome[0].startswith("DECLARE")])

@@ -116,3 +116,18 @@ def test_copy_stores_nothing_in_a_column_that_is_replaced_meanwhile(url: str) ->
             copy.write_row(["1.25"])
             second.execute("CREATE OR REPLACE TABLE t (a numeric(5, 2))")
         assert first.execute("SELECT count(*) FROM t").fetchall() == [(0,)]
+
+
+def test_one_session_at_a_time_has_an_advisory_lock(alike):
+    def use(url):
+        hosts = url.split("@")[1].split("/")[0]
+        last = url.replace(hosts, hosts.split(",")[-1])
+        with psycopg.connect(url, autocommit=True) as one, psycopg.connect(last, autocommit=True) as other:
+            calls = [(one, "try_advisory_lock"), (one, "advisory_lock"), (other, "try_advisory_lock")]
+            calls += [(other, "advisory_unlock"), (one, "advisory_unlock"), (other, "try_advisory_lock")]
+            calls += [(one, "advisory_unlock"), (other, "try_advisory_lock"), (one, "try_advisory_lock")]
+            yield from (session.execute(f"SELECT pg_{name}(%s)", [7]).fetchone() for session, name in calls)
+            other.close()
+            yield one.execute("SELECT pg_advisory_lock(7), pg_try_advisory_lock(7, 8)").fetchone()
+
+    alike(use)

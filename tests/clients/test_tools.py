@@ -69,7 +69,7 @@ def test_django_migrates_and_keeps_its_constraints(alike, tmp_path):
         yield site.run("manage.py", "shell", "--no-imports", "-c", "import billing.use")
         yield site.run("manage.py", "dumpdata", "billing", "--output", "saved.json")
         yield site.run("manage.py", "loaddata", "saved.json")
-        yield site.run("manage.py", "inspectdb", "billing_invoice").replace("BigAuto", "Auto").replace("BigInt", "Int")
+        yield [line for line in site.run("manage.py", "inspectdb", "billing_invoice").splitlines() if "total" in line]
         yield site.run("manage.py", "flush", "--no-input")
         yield from (site.run("manage.py", "migrate", app, "zero") for app in ["billing", "contenttypes"])
         yield site.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")

@@ -1,5 +1,7 @@
 //! Lists what a cluster has now: its objects at one version of the catalog, and each stream at the cut that it had then.
 
+use std::collections::BTreeSet;
+
 use cortado_protocol::backup::Image;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
@@ -8,10 +10,11 @@ use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, frame};
 use cortado_sdk::{Error, Requests, requests, streams, terms};
 use cortado_session::Session;
+use cortado_session::tables::{belongings_of, table_of_companion};
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
 use crate::index::{File, Index, Stream};
-use crate::selection::{Item, Selection, retain_with_companions};
+use crate::selection::{Item, Selection};
 
 /// How often a round lists the cluster while its tables change.
 const LISTINGS: usize = 8;
@@ -43,12 +46,20 @@ async fn list_once(
         is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
         ..Index::default()
     };
-    let (mut objects, names) = session.pin().await?;
+    let (objects, names) = session.pin().await?;
     let items =
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item));
     selection.check("the cluster", &Vec::from_iter(items.filter(|item| !item.is_hidden())))?;
-    retain_with_companions(&mut objects, |item| selection.has(&item));
-    for object in objects.iter().filter(|object| object.exists) {
+    for object in
+        objects.iter().filter(|object| object.exists && table_of_companion(object).is_none())
+    {
+        if selection.has(&Item::of_object(object)) {
+            index.objects.push(session.export(object).await?);
+        }
+    }
+    let mut belongings = BTreeSet::from_iter(index.objects.iter().flat_map(belongings_of));
+    index.objects.iter().for_each(|object| _ = belongings.remove(&object.id));
+    for object in objects.iter().filter(|object| belongings.contains(&object.id)) {
         index.objects.push(session.export(object).await?);
     }
     for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {

@@ -18,7 +18,7 @@ use serde::Serialize;
 use crate::entries;
 use crate::index::{DATA, File, Index, Stream, Summary};
 use crate::repository::{AT_ONCE, Repository, Watcher};
-use crate::selection::{Item, Selection, retain_with_companions, some_of};
+use crate::selection::{Item, Selection, retain_with_belongings, some_of};
 
 /// Entries of one file that are under way at the same time.
 const ENTRIES_AT_ONCE: usize = 8;
@@ -145,7 +145,7 @@ fn narrow(
         taken.extend((is_selected && !is_free).then_some(item));
         is_selected && is_free
     };
-    retain_with_companions(&mut index.objects, &mut stays);
+    retain_with_belongings(&mut index.objects, &mut stays);
     index.streams.retain(|stream| stays(stream.item()));
     taken
 }

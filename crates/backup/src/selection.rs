@@ -1,11 +1,12 @@
 //! What a backup has by name, and which of it a command takes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object, RIGHTS, schema_of};
 use cortado_sdk::Error;
-use cortado_session::tables::table_of_companion;
+use cortado_session::tables::belongings_of;
 use cortado_session::{Kind, snapshot_name};
 use serde::{Serialize, Serializer};
 
@@ -25,16 +26,19 @@ pub struct Item {
     is_shared: bool,
 }
 
-/// Keeps the objects whose items are wanted. An index or a counter goes with its table.
-pub(crate) fn retain_with_companions(
+/// Keeps the objects whose items are wanted. Its indexes and the sequences that it owns go with a table.
+pub(crate) fn retain_with_belongings(
     objects: &mut Vec<Object>,
     mut is_wanted: impl FnMut(Item) -> bool,
 ) {
-    objects.retain(|object| {
-        table_of_companion(object).is_some() || is_wanted(Item::of_object(object))
-    });
-    let kept = std::collections::BTreeSet::from_iter(objects.iter().map(|object| object.id));
-    objects.retain(|object| table_of_companion(object).is_none_or(|table| kept.contains(&table)));
+    let owners = BTreeMap::from_iter(
+        objects.iter().flat_map(|table| belongings_of(table).into_iter().map(|id| (id, table.id))),
+    );
+    let free = objects.iter().filter(|object| !owners.contains_key(&object.id));
+    let kept = BTreeSet::from_iter(
+        free.filter(|object| is_wanted(Item::of_object(object))).map(|object| object.id),
+    );
+    objects.retain(|object| kept.contains(owners.get(&object.id).unwrap_or(&object.id)));
 }
 
 fn as_text<S: Serializer>(kind: &Kind, serializer: S) -> Result<S::Ok, S::Error> {

@@ -180,6 +180,12 @@ impl BriefPlan {
         })
     }
 
+    /// By their places, the digits that tables declare for the columns of its result.
+    #[must_use]
+    pub const fn digits(&self) -> &BTreeMap<usize, u8> {
+        &self.found.digits
+    }
+
     /// Adds the values that it makes of the given ones. `None` if it does not hold for these.
     #[must_use]
     pub fn complete(&self, given: Parameters) -> Option<Parameters> {

@@ -222,6 +222,13 @@ impl Plan {
         &self.compiled.found.columns
     }
 
+    /// By their places, the digits that tables declare for the columns of its result.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn digits(&self) -> &std::collections::BTreeMap<usize, u8> {
+        &self.compiled.found.digits
+    }
+
     /// The stored tables that it reads.
     #[must_use]
     pub fn stored(&self) -> &[StoredTable] {

@@ -16,15 +16,16 @@ pub use cortado_logical::{
 
 pub use cortado_sql::{
     Assigned, Assignment, AtSnapshot, CHANGED_BY, CURRENT_USER, Catalog, Change, CopyFormat,
-    CopyOptions, DATABASE, Description, Destination, Discarded, EVERYONE, Generated, Grant,
-    Granted, INPUT, IndexKind, Insert, Lifetime, NamedQuery, NewForeignKey, NewIndex, NewStream,
-    NewTable, NewView, Numbering, OUTLINE_BYTES, OWN_SCHEMA, OnCommit, OnConflict, Optimizer,
-    Origin, PUBLIC, Parameter, Place, Privileges, Query, RESULT_FILE, ReferenceRules,
-    ReferentialAction, Returning, RoleChange, SchemaChange, Setting, Shown, SqlError, Statement,
-    StreamChange, StreamColumn, StreamTarget, TABLE_FILE, TEMPORARY, TableChange, Target,
-    TargetColumn, Unprepared, Variables, ViewChange, With, WithPart, Work, Write, add_check,
-    bytes_beside_rows, describe, function_names, outline, parameters_in, parse, quoted, respelled,
-    shape,
+    CopyOptions, DATABASE, Description, Destination, Discarded, EVERYONE, Effect, Effects,
+    Generated, Grant, Granted, INPUT, IndexKind, Insert, Lifetime, NamedQuery, NewForeignKey,
+    NewIndex, NewStream, NewTable, NewView, Numbering, OUTLINE_BYTES, OWN_SCHEMA, OnCommit,
+    OnConflict, Optimizer, Origin, PUBLIC, Parameter, Place, Privileges, Query, RESULT_FILE, Reach,
+    ReferenceRules, ReferentialAction, Returning, RoleChange, SchemaChange, SequenceOptions,
+    Setting, Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget, TABLE_FILE,
+    TEMPORARY, TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange, With,
+    WithPart, Work, Write, add_check, bytes_beside_rows, describe, function_names,
+    may_have_effects, names_rows, next_value_of, outline, parameters_in, parse, quoted,
+    relation_named, respelled, shape,
 };
 pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};
 

@@ -7,7 +7,7 @@ mod casts;
 mod choices;
 mod conditions;
 mod constants;
-mod context;
+pub(crate) mod context;
 mod interval_literals;
 mod intervals;
 mod literals;

@@ -40,6 +40,7 @@ mod unit;
 
 pub use aggregate::*;
 pub use call::{argument_list, has_only_arguments};
+pub use compile::context::PERFORMED;
 pub use compile::rows::row_fields;
 pub use compile::sets::is_set_function;
 pub use compile::times::BIN_ORIGIN;

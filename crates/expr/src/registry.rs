@@ -126,8 +126,6 @@ static ENTRIES: &[Entry] = &[
         })
     }),
     bound("current_setting", |c, name, args| c.setting(name, exactly(name, args)?)),
-    // Pools call it, and no session has such a lock.
-    bound("pg_advisory_unlock_all", |c, name, args| c.fact(name, args, |_| String::new())),
 ];
 
 const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow dayofyear hour minute second \

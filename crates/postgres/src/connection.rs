@@ -59,6 +59,18 @@ pub struct Connection {
 }
 
 type Columns = Vec<(String, Type)>;
+/// By their places, the declared digits of columns.
+type Digits = std::collections::BTreeMap<usize, u8>;
+
+/// How long a portal lasts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hold {
+    /// Until its transaction ends.
+    No,
+    /// Until it is closed, if its transaction commits.
+    Pending,
+    Committed,
+}
 
 struct Prepared {
     script: Script,
@@ -66,6 +78,7 @@ struct Prepared {
     parameters: Vec<(Type, u32)>,
     /// A statement may need its values for that, as `ntile($1)` does.
     columns: Result<Columns, Failure>,
+    digits: Digits,
     room: Room,
 }
 
@@ -80,7 +93,9 @@ struct Portal {
     parameters: Vec<Parameter>,
     room: Room,
     columns: Columns,
+    digits: Digits,
     codecs: Vec<Codec>,
+    hold: Hold,
     /// The rows that are left, once it has run.
     rows: Option<RowsReader>,
 }
@@ -217,7 +232,7 @@ impl Connection {
             true if self.session.has_failed() => TransactionStatus::Error,
             true => TransactionStatus::Transaction,
             false => {
-                self.portals.clear();
+                self.end_portals(false);
                 TransactionStatus::Idle
             }
         };

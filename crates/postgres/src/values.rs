@@ -50,11 +50,17 @@ pub(crate) fn declared(id: u32) -> Result<Option<Type>, Failure> {
 pub(crate) struct Codec {
     ty: Type,
     pub(crate) is_binary: bool,
+    /// Whether intervals are written as in ISO 8601.
+    is_iso: bool,
 }
 
 impl Codec {
     pub(crate) fn new(ty: Type, is_binary: bool) -> Self {
-        Self { ty: carrier(ty).0, is_binary }
+        Self { ty: carrier(ty).0, is_binary, is_iso: false }
+    }
+
+    pub(crate) const fn with_iso_intervals(self, is_iso: bool) -> Self {
+        Self { is_iso, ..self }
     }
 
     /// Whether its texts need no quotes between the usual delimiters.
@@ -96,7 +102,7 @@ impl Codec {
             value.write(out);
             Some(())
         } else {
-            write_text(self.ty, value, zone, out)
+            write_text((self.ty, self.is_iso), value, zone, out)
         };
         written.ok_or_else(|| {
             Failure::new(SqlState::DAMAGED, format!("a value of the result is no {:#}", self.ty))
@@ -176,7 +182,12 @@ fn interval(value: ResultValue<'_>) -> Option<Interval> {
     Interval::parse(str::from_utf8(value.text(&mut Vec::new())).ok()?)
 }
 
-fn write_text(ty: Type, value: ResultValue<'_>, zone: &TimeZone, out: &mut Vec<u8>) -> Option<()> {
+fn write_text(
+    (ty, is_iso): (Type, bool),
+    value: ResultValue<'_>,
+    zone: &TimeZone,
+    out: &mut Vec<u8>,
+) -> Option<()> {
     let coarse = |nanos: i64| nanos - nanos % 1_000;
     let coarse_instant = || {
         let (day, nanos) = instant::parts(narrow(ty, value)?);
@@ -186,13 +197,19 @@ fn write_text(ty: Type, value: ResultValue<'_>, zone: &TimeZone, out: &mut Vec<u
         (Type::Array(item), _) => {
             let mut items = array::split(value.text(&mut Vec::new()))?;
             for text in items.iter_mut().flatten() {
-                write_text(item.into(), ResultValue::Spelled(&std::mem::take(text)), zone, text)?;
+                write_text(
+                    (item.into(), is_iso),
+                    ResultValue::Spelled(&std::mem::take(text)),
+                    zone,
+                    text,
+                )?;
             }
             array::join(items, out);
         }
         (Type::Interval, _) => {
             let interval = interval(value)?;
-            Interval { nanos: interval.nanos / 1_000 * 1_000, ..interval }.write(out);
+            let coarse = Interval { nanos: interval.nanos / 1_000 * 1_000, ..interval };
+            if is_iso { coarse.write_iso(out) } else { coarse.write(out) }
         }
         (Type::Bool, _) => out.push(if value.number(ty)? == 0 { b'f' } else { b't' }),
         (Type::Float, _) => {

@@ -32,6 +32,17 @@ pub(crate) struct Environment {
     pub(crate) omits_receipts: bool,
     /// The rows for the present `COPY … FROM STDIN`.
     pub(crate) input: Option<Input>,
+    pub(crate) cursors: Vec<Cursor>,
+}
+
+/// A cursor or a portal of the PostgreSQL port.
+pub struct Cursor {
+    /// Its name.
+    pub name: String,
+    /// Its query.
+    pub script: Script,
+    /// Whether it outlasts its transaction.
+    pub is_held: bool,
 }
 
 impl Environment {
@@ -70,6 +81,8 @@ pub(crate) struct StatementContext<'a> {
     pub(crate) with: Option<&'a WithScope<'a>>,
     /// The statement with the schemas of its names, if these are not written.
     pub(crate) qualified: Option<&'a Statement>,
+    /// The statement or its part with the values of calls such as `nextval`, if it has any.
+    pub(crate) performed: Option<&'a Statement>,
 }
 
 /// What a statement does with its staged rows.
@@ -97,13 +110,14 @@ impl<'a> StatementContext<'a> {
             settings: None,
             with: None,
             qualified: None,
+            performed: None,
         }
     }
 
     /// The statement, or the part of it that runs.
     pub(crate) fn statement(self) -> Option<&'a Statement> {
         let whole = self.qualified.or(self.script.statements().get(self.at));
-        self.with.map(|with| &with.part.statement).or(whole)
+        self.performed.or(self.with.map(|with| &with.part.statement)).or(whole)
     }
 
     /// The schemas in which its names are looked up, unless that is `public` alone. A stored text has no search path.
@@ -137,7 +151,7 @@ impl<'a> StatementContext<'a> {
             self.statement(),
             Some(Statement::Insert(_) | Statement::Change(_) | Statement::CreateTable(_))
         );
-        self.is_in_block || self.with.is_some() || changes_rows
+        self.is_in_block || self.with.is_some() || self.performed.is_some() || changes_rows
     }
 
     pub(crate) fn note(self, note: &str) {

@@ -99,6 +99,7 @@ impl Done {
             count: self.rows,
             job: self.job,
             receipt: Some(Box::new(self.receipt)),
+            digits: Default::default(),
             content: Content::Csv(self.file),
         }
     }

@@ -67,6 +67,7 @@ mod work;
 pub use cortado_sdk::{Observer, Progress, Reply, Requests, terms};
 
 pub use self::answer::{Answer, Stage};
+pub use self::context::Cursor;
 use self::context::StatementContext;
 pub use self::error::Error;
 pub use self::files::{Options, Reading};

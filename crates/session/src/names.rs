@@ -1,6 +1,6 @@
 //! Checks the names of tables, streams and views, and words what is wrong with them.
 
-use cortado_engine::sql::{Privileges, SqlState, Statement, TEMPORARY};
+use cortado_engine::sql::{Privileges, SqlState, Statement, TEMPORARY, TableChange};
 use cortado_protocol::catalog::{Keys, Name, NameId, Object, ObjectKind, schema_of};
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
@@ -317,7 +317,18 @@ pub(crate) async fn target_table(
     if let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table) {
         check_target(run, (&found).into()).await?;
         note_owner(run, name, &found);
-        return run.txn.table(found.id, rows).await;
+        let table = run.txn.table(found.id, rows).await?;
+        let fits_any = match run.cx.statement() {
+            Some(Statement::AlterTable { changes, .. }) => {
+                matches!(changes[..], [TableChange::Rename(_)])
+            }
+            other => matches!(other, Some(Statement::Comment { .. } | Statement::Vacuum(_))),
+        };
+        let message = || format!("'{name}' is a sequence; change it with setval or ALTER SEQUENCE");
+        return match table.extras.numbering {
+            Some(_) if !fits_any => Err(Error::coded(SqlState::WRONG_KIND, message())),
+            _ => Ok(table),
+        };
     }
     let message = match run.txn.kind_of(name).await? {
         Some(Kind::Stream) => {
@@ -337,7 +348,13 @@ pub(crate) async fn target_table(
 
 /// Checks that a view reads only what outlasts the session.
 pub(crate) fn check_lasting(sources: &Sources) -> Result<(), Error> {
-    match sources.catalog.stored.keys().find_map(|key| key.strip_prefix(TEMPORARY)) {
+    match sources
+        .catalog
+        .stored
+        .keys()
+        .chain(sources.catalog.queries.keys())
+        .find_map(|key| key.strip_prefix(TEMPORARY))
+    {
         Some(name) => Err(Error::coded(
             SqlState::UNSUPPORTED,
             format!(

@@ -65,9 +65,9 @@ pub fn follow_restore(
         object.content = Some(view.content());
     }
     let lost = crate::tables::follow_table(object, ids).into_iter();
-    let warning = |key| {
+    let warning = |lost| {
         format!(
-            "the table '{}' is restored without its foreign key \"{key}\", whose table is not restored with it",
+            "the table '{}' is restored without {lost}, which needs something that is not restored with it",
             object.name
         )
     };

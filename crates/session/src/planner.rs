@@ -2,6 +2,7 @@
 
 mod changes;
 pub(crate) mod definers;
+mod dumps;
 pub(crate) mod lookup;
 pub(crate) mod pins;
 pub(crate) mod snapshots;

@@ -145,7 +145,14 @@ impl Outcome {
         Ok(match self {
             Self::Rows { columns, count, to } => {
                 let content = Content::Csv(receive_csv(channel, folder).await?);
-                let rows = Rows { columns, count, job: None, receipt: None, content };
+                let rows = Rows {
+                    columns,
+                    count,
+                    job: None,
+                    receipt: None,
+                    digits: Default::default(),
+                    content,
+                };
                 Ok(match to {
                     Some(to) => Answer::Copy { rows, to },
                     None => Answer::Rows(rows),

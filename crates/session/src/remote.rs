@@ -1,5 +1,6 @@
 //! Runs the jobs of a session on a cluster. `docs/internals/protocol.md` describes the steps for stored tables.
 
+pub(crate) mod advisory;
 pub(crate) mod blocks;
 pub(crate) mod catalog;
 mod fetching;

@@ -28,6 +28,9 @@ pub struct Rows {
     pub job: Option<JobId>,
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
+    /// By their places, the digits that tables declare for its decimals.
+    #[doc(hidden)]
+    pub digits: std::collections::BTreeMap<usize, u8>,
     pub(crate) content: Content,
 }
 
@@ -62,7 +65,14 @@ impl Rows {
         let mut file = CsvWriter::new(folder, text.len() as u64, None)?;
         file.write(&text)?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
-        Ok(Self { columns, count, job: None, receipt: None, content: Content::Csv(file.finish()) })
+        Ok(Self {
+            columns,
+            count,
+            job: None,
+            receipt: None,
+            digits: Default::default(),
+            content: Content::Csv(file.finish()),
+        })
     }
 
     /// The rows of a look-up. Many go to a file in `folder`, within the share of a port.
@@ -80,7 +90,7 @@ impl Rows {
             file.write(&text)?;
             Content::Csv(file.finish())
         };
-        Ok(Self { columns, count, job: None, receipt: None, content })
+        Ok(Self { columns, count, job: None, receipt: None, digits: Default::default(), content })
     }
 
     /// About how many bytes they take, if they are in memory.
@@ -277,7 +287,14 @@ impl RowsWriter {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
         let content = Content::Csv(Csv::File(self.file, self.charge));
-        Ok(Rows { columns, count: self.count, job: None, receipt: None, content })
+        Ok(Rows {
+            columns,
+            count: self.count,
+            job: None,
+            receipt: None,
+            digits: Default::default(),
+            content,
+        })
     }
 }
 

@@ -2,10 +2,10 @@
 
 mod brief;
 pub(crate) mod copies;
+pub(crate) mod effects;
 pub(crate) mod jobs;
 mod kept;
 mod misfits;
-pub(crate) mod numbers;
 mod placement;
 pub(crate) mod ready;
 pub(crate) mod staleness;
@@ -42,7 +42,8 @@ pub(crate) struct Runner {
     /// Whether statements leave kept results.
     keeps: bool,
     intake: Intake,
-    pub(crate) numbers: numbers::Numbers,
+    pub(crate) performed: effects::Performed,
+    pub(crate) effects: effects::SessionEffects,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
 }
@@ -79,7 +80,8 @@ impl Runner {
             planner,
             keeps: true,
             intake: Intake::default(),
-            numbers: Default::default(),
+            performed: Default::default(),
+            effects: Default::default(),
             own_load: None,
         }
     }
@@ -99,7 +101,8 @@ impl Runner {
     /// Begins a statement, or begins it again, with what it has taken in so far.
     pub(crate) fn begin_statement(&mut self, intake: Intake) {
         (self.intake, self.own_load) = (intake, None);
-        self.numbers.begin_attempt();
+        self.performed.begin_attempt();
+        self.effects.assigned.clear();
     }
 }
 
@@ -298,5 +301,5 @@ impl Run<'_> {
 }
 
 fn rows_of((prepared, done): (Prepared, Done)) -> Rows {
-    done.into_rows(columns_of(&prepared))
+    Rows { digits: prepared.plan.digits().clone(), ..done.into_rows(columns_of(&prepared)) }
 }

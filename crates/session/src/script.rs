@@ -14,6 +14,7 @@ pub struct Script {
     /// The file that it comes from.
     name: Option<String>,
     statements: Arc<[Statement]>,
+    pub(crate) may_have_effects: bool,
 }
 
 impl Script {
@@ -49,7 +50,12 @@ impl Script {
     }
 
     fn named(text: &str, name: Option<String>) -> Result<Self, Error> {
-        let mut script = Self { text: text.into(), name, statements: Arc::default() };
+        let mut script = Self {
+            text: text.into(),
+            name,
+            statements: Arc::default(),
+            may_have_effects: sql::may_have_effects(text),
+        };
         script.statements = sql::parse(text).map_err(|error| script.mistake(&error))?.into();
         Ok(script)
     }

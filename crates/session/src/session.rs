@@ -20,7 +20,7 @@ use cortado_sdk::{Error, Reply};
 use tokio::time::Instant;
 
 use self::block::Block;
-use crate::context::{Environment, StatementContext};
+use crate::context::{Cursor, Environment, StatementContext};
 use crate::files::Options;
 use crate::finder::{Finder, OwnFiles};
 use crate::listener::{Event, Listener};
@@ -258,11 +258,12 @@ impl Session {
                 let warning = "SET LOCAL has no effect outside of a transaction";
                 call.listener.tell(Event::Warning(warning));
             }
-            Some(Statement::Set(assigned, lifetime)) => variables.set(assigned.clone(), *lifetime),
+            Some(Statement::Set(assigned, lifetime)) => self.set(assigned.clone(), *lifetime),
             Some(Statement::Discard(Discarded::Variables)) => variables.end(Lifetime::Session),
             Some(Statement::Discard(Discarded::All)) => {
                 variables.end(Lifetime::Session);
                 txn.discard_temporary();
+                std::mem::take(&mut self.runner.effects).locks.unlock(None).await;
             }
             Some(Statement::Discard(_)) => {}
             Some(Statement::DiscardTemporary) => txn.discard_temporary(),
@@ -276,10 +277,35 @@ impl Session {
             }
             _ => {
                 let run = &mut self.lend(call);
-                return (Box::pin(execute(run)) as Reply<'_, Answer>).await;
+                let answer = (Box::pin(execute(run)) as Reply<'_, Answer>).await?;
+                for (assigned, lifetime) in std::mem::take(&mut self.runner.effects.assigned) {
+                    self.set(assigned, lifetime);
+                }
+                return Ok(answer);
             }
         }
         Ok(Answer::Set)
+    }
+
+    fn set(&mut self, assigned: Assigned, lifetime: Lifetime) {
+        self.env.variables.set(assigned, lifetime);
+        if self.block.is_none() {
+            self.env.variables.end(Lifetime::Transaction);
+        }
+    }
+
+    /// Lets the dialect `postgres` be the revised one, once all nodes have that.
+    async fn learn_dialect(&mut self) -> Result<(), Error> {
+        let variables = &mut self.env.variables;
+        if !variables.may_revise && variables.get("dialect") == "postgres" {
+            variables.may_revise = Box::pin(self.txn.has_protocol_25()).await?;
+        }
+        Ok(())
+    }
+
+    /// Tells `pg_cursors` what the caller keeps.
+    pub fn set_cursors(&mut self, cursors: Vec<Cursor>) {
+        self.env.cursors = cursors;
     }
 
     /// What a statement gets of its session.

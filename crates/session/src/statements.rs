@@ -5,6 +5,7 @@ mod checks;
 mod comments;
 mod dependents;
 pub(crate) mod description;
+mod effects;
 mod grants;
 mod indexes;
 pub(crate) mod notes;
@@ -14,6 +15,7 @@ pub(crate) mod queries;
 mod relocation;
 mod roles;
 mod schemas;
+pub(crate) mod sequences;
 mod show;
 mod snapshots;
 mod streams;
@@ -27,6 +29,7 @@ use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
 
 use self::comments::comment;
+use self::effects::perform;
 use self::grants::change_grants;
 use self::indexes::{analyze, create_index, drop_index, rename_index};
 use self::notes::{note_of, record};
@@ -36,6 +39,7 @@ use self::queries::{describe_query, explain, run_query};
 use self::relocation::relocate;
 use self::roles::change_roles;
 use self::schemas::change_schemas;
+use self::sequences::{alter_sequence, create_sequence, drop_tables};
 use self::show::activity::show_queries;
 use self::show::create::show_create;
 use self::show::grants::show_grants;
@@ -50,13 +54,13 @@ use self::tables::alter::alter_table;
 use self::tables::insert::{create_table, insert_rows};
 use self::tables::integrity::check_suspects;
 use self::tables::returning::refuse_returning;
-use self::tables::update::{change_rows, truncate};
+use self::tables::update::{change_rows, lock_tables, truncate};
 use self::views::alter::alter_view;
 use self::views::forget::forget_rows;
 use self::views::successors::changed_view;
 use self::views::{create_view, drop_view, show_views};
 use self::with::run_with;
-use crate::names::make_room;
+use crate::names::{make_room, make_temporary_room};
 use crate::{Answer, Run, StatementContext};
 
 /// Runs a statement in the present transaction, and records the definition that it changes.
@@ -65,7 +69,10 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
     let run = &mut run
         .with(StatementContext { qualified: qualified.as_ref().or(run.cx.qualified), ..run.cx });
     let note = run.cx.statement().and_then(|statement| note_of(run, statement));
-    let answer = dispatch(run).await?;
+    let answer = match run.cx.script.may_have_effects {
+        true => execute_part(run).await?,
+        false => dispatch(run).await?,
+    };
     if run.txn.has_suspects() {
         Box::pin(check_suspects(run, run.cx.is_in_block)).await?;
     }
@@ -95,7 +102,7 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
                 "COPY FROM STDIN and TO STDOUT need the PostgreSQL port; write a query, or INSERT INTO name FROM '-'",
             ))
         }
-        Statement::Declare(..)
+        Statement::Declare { .. }
         | Statement::Fetch(..)
         | Statement::Move(..)
         | Statement::Close(_)
@@ -107,9 +114,9 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         // The port keeps the rows of cursors.
         Statement::Fetch(..) | Statement::Move(..) | Statement::Close(_) => Ok(Answer::Set),
 
-        Statement::Query(query) | Statement::CopyOut(query, _) | Statement::Declare(_, query) => {
-            run_query(run, query, Answer::Rows).await
-        }
+        Statement::Query(query)
+        | Statement::CopyOut(query, _)
+        | Statement::Declare { query, .. } => run_query(run, query, Answer::Rows).await,
         Statement::Copy { query, to } => {
             run_query(run, query, |rows| Answer::Copy { rows, to: to.clone() }).await
         }
@@ -141,11 +148,29 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         Statement::AlterTable { name, if_exists, changes } => {
             Box::pin(alter_table(run, name, *if_exists, changes)).await
         }
-        Statement::CreateQuery { name, if_not_exists, replaces, columns, query } => {
-            match make_room(run, ObjectKind::View, name, *if_not_exists, *replaces).await? {
-                true => create_plain_view(run, name, columns, query).await,
+        Statement::CreateQuery { name, is_temporary, if_not_exists, replaces, columns, query } => {
+            let has_room = match is_temporary {
+                true => make_temporary_room(run, name, *if_not_exists, *replaces)?,
+                false => make_room(run, ObjectKind::View, name, *if_not_exists, *replaces).await?,
+            };
+            match has_room {
+                true => create_plain_view(run, name, *is_temporary, columns, query).await,
                 false => Ok(Answer::Unchanged),
             }
+        }
+        Statement::CreateSequence { name, if_not_exists, options } => {
+            Box::pin(create_sequence(run, name, *if_not_exists, options)).await
+        }
+        Statement::AlterSequence { name, if_exists, options } => {
+            Box::pin(alter_sequence(run, name, *if_exists, options)).await
+        }
+        Statement::Drop { kind: ObjectKind::Table, names, if_exists, cascade }
+        | Statement::DropSequence { names, if_exists, cascade } => {
+            let are_sequences = matches!(statement, Statement::DropSequence { .. });
+            Box::pin(drop_tables(run, names, are_sequences, *if_exists, *cascade)).await
+        }
+        Statement::Lock { names, keeps_rows, takes_turn } => {
+            Box::pin(lock_tables(run, names, *keeps_rows, *takes_turn)).await
         }
         Statement::Drop { kind, names, if_exists, cascade } => {
             drop_objects(run, *kind, names, *if_exists, *cascade).await
@@ -218,7 +243,11 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
     }
 }
 
-/// Runs a part of a statement like a whole one.
+/// Runs a statement or a part of one, after the calls in it that have effects.
 fn execute_part<'a>(run: &'a mut Run<'_>) -> Reply<'a, Answer> {
-    Box::pin(dispatch(run))
+    Box::pin(async move {
+        let performed =
+            if run.cx.script.may_have_effects { perform(run, false).await? } else { None };
+        dispatch(&mut run.with(StatementContext { performed: performed.as_ref(), ..run.cx })).await
+    })
 }

@@ -8,6 +8,7 @@ mod deferrals;
 pub(crate) mod delta;
 pub(crate) mod extras;
 pub(crate) mod key_steps;
+pub(crate) mod position;
 mod steps;
 mod table;
 mod temporary;
@@ -15,8 +16,8 @@ mod transaction;
 
 pub use self::extras::{Extras, table_of_companion};
 pub use self::steps::Step;
-pub(crate) use self::steps::clauses_of;
-pub use self::table::{ParsedDefinition, Table};
+pub(crate) use self::steps::{WrittenOrder, clauses_of};
+pub use self::table::{ParsedDefinition, Table, belongings_of};
 pub(crate) use self::table::{definition_of, extras_of, follow_table};
 pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::CatalogTransaction;

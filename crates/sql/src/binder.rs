@@ -6,8 +6,8 @@
 mod aggregate;
 mod assignment;
 mod call;
-mod catalog_types;
 pub(crate) mod checks;
+mod declared;
 mod error;
 mod expanding;
 mod expression;
@@ -34,8 +34,10 @@ mod scope;
 mod select;
 mod set_function;
 mod sets;
+mod spellings;
 mod stored;
 mod subquery;
+mod system_columns;
 mod table_function;
 pub(crate) mod window;
 mod windowing;
@@ -47,11 +49,15 @@ use cortado_expr::{Correction, Parameters, fuel};
 use cortado_logical::{ColumnId, Logical, Output, Packing, StoredColumn};
 use cortado_types::{Choice, Language, Settings, SqlState, Type};
 use sqlparser::ast;
-use sqlparser::tokenizer::Span;
+use sqlparser::tokenizer::{Span, TokenWithSpan};
+
+pub use self::system_columns::names_rows;
+use crate::tokens::cast_precise_intervals;
 
 use self::error::{Binding, coded, refuse, wrong};
-pub use self::findings::{FileTimes, Findings, Loss, Retyped};
+pub use self::findings::{FileTimes, Findings, Loss, Mention, Retyped};
 use self::scope::{Env, OpenQuery, Read, Rows};
+use self::system_columns::Scanned;
 use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 
@@ -139,6 +145,14 @@ struct Binder<'c> {
     keyed: Vec<[Vec<ColumnId>; 2]>,
     /// The queries of `WITH RECURSIVE` that are being bound.
     open: Vec<OpenQuery>,
+    /// For each use of a stored table, what its system columns are made of.
+    scanned: Vec<Scanned>,
+    /// Whether a text may name `ctid`.
+    may_name_rows: bool,
+    /// So many views enclose the query that is being bound.
+    views_deep: usize,
+    /// The key of what was just looked up in the catalog.
+    listed_key: Option<String>,
 }
 
 /// How much of each limit is used.
@@ -165,6 +179,10 @@ impl<'c> Binder<'c> {
             has_named_view: false,
             keyed: Vec::new(),
             open: Vec::new(),
+            scanned: Vec::new(),
+            may_name_rows: false,
+            views_deep: 0,
+            listed_key: None,
             plan,
             reads,
             parameters,
@@ -180,7 +198,7 @@ impl<'c> Binder<'c> {
         match work {
             Work::Reports(reports) => reports.iter().try_for_each(|(name, query)| {
                 self.output(name, query, |this, tree| {
-                    this.query(tree, &Env::Root).map(|rows| plain(this.with_catalog_types(rows)))
+                    this.query(tree, &Env::Root).map(|rows| plain(this.as_declared(rows)))
                 })
             }),
             Work::Rows(target, query) => {
@@ -208,6 +226,16 @@ impl<'c> Binder<'c> {
 
     fn has(&self, choice: Choice) -> bool {
         self.plan.scalars.program.has(choice)
+    }
+
+    /// The tokens of a query, under the present settings.
+    fn tokens(&mut self, text: &str) -> Binding<Vec<TokenWithSpan>> {
+        let mut tokens = syntax::tokens(text, self.catalog.language)?;
+        if self.has(Choice::Revised) {
+            cast_precise_intervals(&mut tokens);
+        }
+        self.may_name_rows |= names_rows(text);
+        Ok(tokens)
     }
 
     /// Binds a part that has settings of its own.

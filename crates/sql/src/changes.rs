@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
 
-use crate::constraints::{Generated, NewForeignKey, NewIndex, Numbering};
+use crate::constraints::{NewForeignKey, NewIndex};
 use crate::grants::Privileges;
 use crate::query::{Query, quoted};
+use crate::sequences::{Generated, SequenceOptions};
 use crate::syntax;
 
 /// `CREATE TABLE`.
@@ -94,6 +95,8 @@ pub struct Insert {
     pub pieces: Vec<Query>,
     /// The table of which the query selects whole rows, if it does.
     pub whole_rows: Option<WholeRows>,
+    /// Whether it is known to give only one row.
+    pub is_one_row: bool,
     /// What becomes of rows whose keys the table has.
     pub on_conflict: Option<OnConflict>,
     /// What it shows of the inserted and the updated rows.
@@ -239,6 +242,8 @@ pub enum TableChange {
         column: String,
         /// Its new name.
         to: String,
+        /// Whether that has quotes.
+        is_quoted: bool,
     },
     /// `RENAME TO`.
     Rename(String),
@@ -263,8 +268,10 @@ pub enum TableChange {
     AddIdentity {
         /// The column.
         column: String,
-        /// Its numbers.
-        numbering: Numbering,
+        /// When it gets numbers.
+        generated: Generated,
+        /// Those of its sequence.
+        options: SequenceOptions,
         /// Whether the present rows get numbers.
         is_new: bool,
     },
@@ -277,8 +284,8 @@ pub enum TableChange {
     },
     /// `ALTER COLUMN … SET GENERATED`.
     SetGenerated(String, Generated),
-    /// `ALTER COLUMN … RESTART`, maybe with the next number.
-    Restart(String, Option<i64>),
+    /// `ALTER COLUMN … RESTART`, or another change of its sequence.
+    Renumber(String, SequenceOptions),
     /// A clause that only tunes PostgreSQL's storage.
     Tuning,
     /// `ADD CHECK`.

@@ -91,28 +91,3 @@ impl ReferentialAction {
         ['a', 'r', 'c', 'n', 'd'][self as usize]
     }
 }
-
-/// The numbers of a `serial` or an identity column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Numbering {
-    /// Whether rows may bring their own.
-    pub generated: Generated,
-    /// The first one.
-    pub start: i64,
-    /// The step, which is not 0.
-    pub increment: i64,
-    /// The least and the greatest.
-    pub bounds: [i64; 2],
-}
-
-/// When a column gets the next number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Generated {
-    /// Like [`Generated::ByDefault`], for the type `serial`.
-    Serial,
-    /// If a row gives no value.
-    ByDefault,
-    /// Always, unless the statement says `OVERRIDING SYSTEM VALUE`.
-    Always,
-}

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use cortado_expr::Declared;
 use cortado_expr::fuel::{self, Budget};
+use cortado_expr::{Declared, identifier};
 use cortado_logical::{Logical, StoredColumn};
 use cortado_types::Type;
 
-use crate::binder::bind;
+use crate::binder::{Findings, Mention, bind};
 use crate::catalog::Catalog;
 use crate::error::{SqlError, Unprepared};
 use crate::lineage::declarations;
 use crate::spec::Work;
+use crate::syntax::Offsets;
 
 /// What a statement takes and gives.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,8 @@ pub struct Description {
     pub columns: Vec<(String, Type)>,
     /// By their places, the digits or the length of the columns that pass on those of a table.
     pub declared: BTreeMap<usize, Declared>,
+    /// Where the view that it reads names its sources.
+    pub mentions: Vec<Mention>,
 }
 
 impl Description {
@@ -34,6 +37,45 @@ impl Description {
         };
         self.columns.iter().enumerate().map(column).collect()
     }
+
+    /// By their places, the declared digits of its decimals.
+    #[must_use]
+    pub fn digits(&self) -> BTreeMap<usize, u8> {
+        let digits = |(at, declared): (&usize, &Declared)| match declared {
+            Declared::Digits(digits) => Some((*at, *digits)),
+            _ => None,
+        };
+        self.declared.iter().filter_map(digits).collect()
+    }
+
+    /// The text of the view that it reads, with a schema and a name for each key; `None` if a key has none.
+    pub fn with_names(
+        &self,
+        view: &str,
+        name_of: impl Fn(&str) -> Option<(String, String)>,
+    ) -> Option<String> {
+        let (offsets, mut edits) = (Offsets::of(view), BTreeMap::new());
+        for Mention { key, span, known_as } in &self.mentions {
+            let (schema, name) = name_of(key)?;
+            let alias = known_as
+                .iter()
+                .filter(|old| **old != name)
+                .map(|old| format!(" AS {}", identifier(old)));
+            let whole = format!(
+                "{}.{}{}",
+                identifier(&schema),
+                identifier(&name),
+                String::from_iter(alias)
+            );
+            edits.insert(offsets.at(span.start), (offsets.at(span.end), whole));
+        }
+        let (mut text, mut done) = (String::new(), 0);
+        for (start, (end, new)) in edits {
+            text.extend([view.get(done..start)?, &new]);
+            done = end;
+        }
+        Some(text + view.get(done..)?)
+    }
 }
 
 /// Describes the query of some work.
@@ -41,7 +83,8 @@ impl Description {
 /// # Errors
 /// What the catalog lacks, or what is wrong.
 pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepared> {
-    let described = |plan: Logical| Description {
+    let described = |(plan, found): (Logical, Findings)| Description {
+        mentions: found.mentions,
         declared: declared(&plan),
         parameters: plan
             .scalars
@@ -58,7 +101,7 @@ pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepare
             .map(|(name, id)| (name, plan.scalars.column_type(id)))
             .collect(),
     };
-    fuel::run(Budget::NEW, || bind(work, catalog).map(|(plan, _)| described(plan)))
+    fuel::run(Budget::NEW, || bind(work, catalog).map(described))
         .map_err(|stopped| SqlError::new(stopped.to_string(), None))?
 }
 

@@ -40,6 +40,7 @@ impl Privileges {
     pub const CREATE: Self = Self(1 << 8);
     pub const OF_RELATIONS: Self = Self(Self::USAGE.0 - 1);
     pub const OF_SCHEMAS: Self = Self(Self::USAGE.0 | Self::CREATE.0);
+    pub const OF_SEQUENCES: Self = Self(Self::USAGE.0 | Self::SELECT.0 | Self::UPDATE.0);
 
     pub(crate) fn named(word: &str) -> Option<Self> {
         ALL.iter().position(|(name, _)| name.eq_ignore_ascii_case(word)).map(|at| Self(1 << at))
@@ -53,6 +54,12 @@ impl Privileges {
     #[must_use]
     pub const fn contains(self, other: Self) -> bool {
         self.0 & other.0 == other.0
+    }
+
+    /// Those of both.
+    #[must_use]
+    pub const fn with(self, other: Self) -> Self {
+        Self(self.0 | other.0)
     }
 
     fn each(self) -> impl Iterator<Item = (&'static str, char)> {
@@ -125,6 +132,10 @@ pub enum Granted {
     Relations,
     /// `ALL TABLES IN SCHEMA`: all of these that some schemas have now.
     AllIn,
+    /// Sequences.
+    Sequences,
+    /// Those in some schemas.
+    AllSequencesIn,
     /// `SCHEMA`.
     Schemas,
     /// `SNAPSHOT`.

@@ -11,6 +11,7 @@ mod constraints;
 mod cursor;
 mod definitions;
 mod description;
+mod effects;
 mod error;
 mod grants;
 mod keywords;
@@ -18,6 +19,7 @@ mod lineage;
 pub mod optimizer;
 mod outline;
 mod query;
+mod sequences;
 mod shape;
 mod spec;
 mod statement;
@@ -27,6 +29,7 @@ mod values;
 mod variables;
 
 pub use self::binder::checks::{BoundCheck, bind_check};
+pub use self::binder::names_rows;
 pub use self::binder::parameters::{convert_values, values_of};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
@@ -39,20 +42,23 @@ pub use self::changes::{
 };
 pub use self::checks::{add_check, respelled};
 pub use self::constraints::{
-    Generated, IndexKind, NewForeignKey, NewIndex, Numbering, ReferenceRules, ReferentialAction,
+    IndexKind, NewForeignKey, NewIndex, ReferenceRules, ReferentialAction,
 };
 pub use self::definitions::{
     NewStream, NewView, Setting, Shown, StreamChange, StreamColumn, ViewChange,
 };
 pub use self::description::{Description, describe};
+pub use self::effects::{Effect, Effects, Reach, may_have_effects, next_value_of};
 pub use self::error::{Place, SqlError, Unprepared};
 pub use self::grants::{
     CURRENT_USER, Destination, EVERYONE, Grant, Granted, Privileges, RoleChange, SchemaChange,
 };
 pub use self::outline::{OUTLINE_BYTES, outline};
 pub use self::query::{Query, quoted};
+pub use self::sequences::{Generated, Numbering, SequenceOptions};
 pub use self::shape::shape;
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
+pub use self::statement::relation_named;
 pub use self::statement::{Statement, With, WithPart, parse};
 pub use self::values::{bytes_beside_rows, parameters_in};
 pub use self::variables::{Assigned, Lifetime, OWN_SCHEMA, Variables};

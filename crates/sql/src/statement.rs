@@ -4,8 +4,11 @@ mod constraints;
 mod copying;
 mod cursors;
 mod grants;
+mod merge;
 mod names;
+mod properties;
 mod rows;
+mod sequences;
 mod session;
 mod snapshots;
 mod streams;
@@ -23,12 +26,14 @@ use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
-use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, Returning, TableChange};
+pub use self::names::relation_named;
+use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, TableChange};
 use crate::constraints::NewIndex;
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::grants::{Destination, Grant, RoleChange, SchemaChange};
 use crate::query::Query;
+use crate::sequences::SequenceOptions;
 use crate::syntax::{self, STATEMENT_BYTES};
 use crate::values::{self, Cut};
 use crate::variables::{Assigned, Lifetime};
@@ -87,6 +92,8 @@ pub enum Statement {
     CreateQuery {
         /// The view.
         name: String,
+        /// Whether only its session has it.
+        is_temporary: bool,
         /// Whether a view of this name is left as it is.
         if_not_exists: bool,
         /// Whether a view of this name gets the query.
@@ -148,6 +155,42 @@ pub enum Statement {
         column: Option<String>,
         /// `None` removes the comment.
         text: Option<String>,
+    },
+    /// `CREATE SEQUENCE`.
+    CreateSequence {
+        /// The sequence.
+        name: String,
+        /// Whether one of this name is left as it is.
+        if_not_exists: bool,
+        /// Its clauses.
+        options: SequenceOptions,
+    },
+    /// `ALTER SEQUENCE`.
+    AlterSequence {
+        /// The sequence.
+        name: String,
+        /// Whether it may be missing.
+        if_exists: bool,
+        /// What changes.
+        options: SequenceOptions,
+    },
+    /// `DROP SEQUENCE`.
+    DropSequence {
+        /// The sequences.
+        names: Vec<String>,
+        /// Whether they may be missing.
+        if_exists: bool,
+        /// Whether the defaults that take their numbers are dropped, too.
+        cascade: bool,
+    },
+    /// `LOCK TABLE`.
+    Lock {
+        /// The tables.
+        names: Vec<String>,
+        /// Whether the transaction depends on all their rows.
+        keeps_rows: bool,
+        /// Whether it also waits for others that do.
+        takes_turn: bool,
     },
     /// `SET CONSTRAINTS`.
     SetConstraints {
@@ -236,7 +279,14 @@ pub enum Statement {
     /// `COPY … TO STDOUT`.
     CopyOut(Query, CopyOptions),
     /// `DECLARE name CURSOR FOR query`.
-    Declare(String, Query),
+    Declare {
+        /// The cursor.
+        name: String,
+        /// Its query.
+        query: Query,
+        /// Whether it outlasts its transaction.
+        is_held: bool,
+    },
     /// `FETCH count FROM name`.
     Fetch(u64, String),
     /// `MOVE count FROM name`.
@@ -287,6 +337,10 @@ pub struct With {
     pub changes: Vec<(String, WithPart)>,
     /// What follows `WITH`.
     pub main: WithPart,
+    /// Whether it was written as `MERGE`, whose answer counts the rows of all parts.
+    pub is_merge: bool,
+    /// The rows that such a statement changes, each of which may match only one of its source.
+    pub matches: Option<Change>,
 }
 
 impl With {
@@ -303,161 +357,6 @@ pub struct WithPart {
     pub statement: Statement,
     /// What it can name, as [`Catalog::with`](crate::Catalog::with) takes it.
     pub clause: Option<String>,
-}
-
-impl Statement {
-    /// The part that gives its answer.
-    pub const fn main(&self) -> &Self {
-        if let Self::With(with) = self { &with.main.statement } else { self }
-    }
-
-    /// The name of what it changes, if it is `INSERT`, `UPDATE` or `DELETE`.
-    pub fn target(&self) -> Option<&str> {
-        match self {
-            Self::Insert(Insert { name, .. }) | Self::Change(Change { name, .. }) => Some(name),
-            _ => None,
-        }
-    }
-
-    /// Whether its answer has rows to show.
-    pub const fn has_rows(&self) -> bool {
-        self.main().only_shows() || self.returning().is_some()
-    }
-
-    /// Its `RETURNING`.
-    pub const fn returning(&self) -> Option<&Returning> {
-        match self.main() {
-            Self::Insert(Insert { returning, .. }) | Self::Change(Change { returning, .. }) => {
-                returning.as_ref()
-            }
-            _ => None,
-        }
-    }
-
-    /// Whether it says `FOR UPDATE` or `FOR SHARE`, and so takes turns with others. With `NOWAIT` it never waits, and
-    /// only its commit finds a conflict.
-    pub fn locks_rows(&self) -> bool {
-        let locks = |text: &String| values::waits_for_locks(text);
-        match self {
-            Self::Query(query)
-            | Self::Declare(_, query)
-            | Self::CopyOut(query, _)
-            | Self::Copy { query, .. }
-            | Self::CreateTable(NewTable { query, .. }) => locks(&query.text),
-            Self::Insert(insert) => {
-                insert.pieces.is_empty() && insert.query.iter().any(|query| locks(&query.text))
-            }
-            Self::Change(Change { assignments, others, condition, .. }) => assignments
-                .iter()
-                .map(|set| &set.value)
-                .chain([others, condition])
-                .flatten()
-                .any(locks),
-            Self::With(with) => {
-                with.main.clause.iter().any(locks)
-                    || with.parts().any(|part| part.statement.locks_rows())
-            }
-            _ => false,
-        }
-    }
-
-    const fn only_shows(&self) -> bool {
-        matches!(
-            self,
-            Self::Query(_)
-                | Self::Describe(_)
-                | Self::Explain { .. }
-                | Self::ShowTables
-                | Self::ShowStreams
-                | Self::ShowViews
-                | Self::ShowMaterializedViews
-                | Self::ShowCreate(..)
-                | Self::ShowQueries
-                | Self::ShowSnapshots
-                | Self::ShowGrants
-                | Self::Show(_)
-        )
-    }
-
-    /// Whether it changes a table, a stream or a view.
-    pub const fn is_change(&self) -> bool {
-        !self.only_shows()
-            && !matches!(
-                self,
-                Self::Copy { .. }
-                    | Self::Begin { .. }
-                    | Self::Commit
-                    | Self::Rollback
-                    | Self::Set(..)
-                    | Self::Discard(_)
-                    | Self::DiscardTemporary
-                    | Self::Analyze(_)
-                    | Self::SetConstraints { .. }
-                    | Self::Savepoint(_)
-                    | Self::Release(_)
-                    | Self::RollbackTo(_)
-                    | Self::CopyOut(..)
-                    | Self::Declare(..)
-                    | Self::Fetch(..)
-                    | Self::Move(..)
-                    | Self::Close(_)
-            )
-    }
-
-    /// Its first words, if it changes a definition or a grant.
-    pub const fn definition(&self) -> Option<&'static str> {
-        Some(match self {
-            Self::CreateTable(_) => "CREATE TABLE",
-            Self::AlterTable { .. } | Self::Relocate { kind: Shown::Table, .. } => "ALTER TABLE",
-            Self::Drop { kind: ObjectKind::Table, .. } => "DROP TABLE",
-            Self::CreateIndex { .. } => "CREATE INDEX",
-            Self::DropIndex { .. } => "DROP INDEX",
-            Self::RenameIndex { .. } => "ALTER INDEX",
-            Self::Comment { .. } => "COMMENT",
-            Self::CreateQuery { .. } => "CREATE VIEW",
-            Self::Relocate { kind: Shown::View, .. } => "ALTER VIEW",
-            Self::Drop { .. } => "DROP VIEW",
-            Self::CreateStream(_) => "CREATE STREAM",
-            Self::AlterStream { .. }
-            | Self::AcknowledgeStream(_)
-            | Self::Relocate { kind: Shown::Stream, .. } => "ALTER STREAM",
-            Self::DropStream { .. } => "DROP STREAM",
-            Self::CreateView(_) => "CREATE MATERIALIZED VIEW",
-            Self::AlterView { change: ViewChange::Refresh, .. } => "REFRESH MATERIALIZED VIEW",
-            Self::AlterView { .. }
-            | Self::AcknowledgeView(_)
-            | Self::Relocate { kind: Shown::MaterializedView, .. } => "ALTER MATERIALIZED VIEW",
-            Self::DropView { .. } => "DROP MATERIALIZED VIEW",
-            Self::CreateSnapshot { .. } => "CREATE SNAPSHOT",
-            Self::DropSnapshot { .. } => "DROP SNAPSHOT",
-            Self::Schema(SchemaChange::Create { .. }) => "CREATE SCHEMA",
-            Self::Schema(SchemaChange::Owner { .. }) => "ALTER SCHEMA",
-            Self::Schema(SchemaChange::Drop { .. }) => "DROP SCHEMA",
-            Self::Role(RoleChange::Create(_)) => "CREATE ROLE",
-            Self::Role(RoleChange::Drop { .. }) => "DROP ROLE",
-            Self::Role(RoleChange::Membership { revokes: false, .. }) => "GRANT ROLE",
-            Self::Role(RoleChange::Membership { .. }) => "REVOKE ROLE",
-            Self::Grant(Grant { revokes: false, .. }) => "GRANT",
-            Self::Grant(_) => "REVOKE",
-            _ => return None,
-        })
-    }
-
-    /// Whether it changes or copies a stream or a materialized view, which no transaction can take back.
-    pub const fn changes_streams(&self) -> bool {
-        matches!(
-            self,
-            Self::CreateStream(_)
-                | Self::AlterStream { .. }
-                | Self::DropStream { .. }
-                | Self::CreateView(_)
-                | Self::DropView { .. }
-                | Self::AlterView { .. }
-                | Self::AcknowledgeStream(_)
-                | Self::AcknowledgeView(_)
-                | Self::CreateSnapshot { .. }
-        )
-    }
 }
 
 /// The statements of a script. Semicolons separate them.
@@ -609,6 +508,8 @@ impl<'s> Reader<'s> {
             statement
         } else if let Some(statement) = self.about_constraints()? {
             statement
+        } else if let Some(statement) = self.about_sequences()? {
+            statement
         } else if let Some(statement) = self.about_snapshots()? {
             statement
         } else if let Some(statement) = self.about_tuning()? {
@@ -731,7 +632,7 @@ impl<'s> Reader<'s> {
         };
         let message = format!(
             "{what} is not supported; expected SELECT, WITH, VALUES, COPY, EXPLAIN, DESCRIBE, INSERT INTO, \
-             UPDATE, DELETE FROM, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, GRANT, REVOKE, or CREATE, ALTER, \
+             UPDATE, DELETE FROM, MERGE INTO, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, GRANT, REVOKE, or CREATE, ALTER, \
              DROP or SHOW of a table, a stream, a view, a snapshot, a schema or a role"
         );
         match first.token {

@@ -4,7 +4,7 @@ use cortado_expr::{Metered, argument_list, is_operator};
 use cortado_types::{Language, SqlState};
 use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use crate::error::{Place, SqlError};
 use crate::keywords::unreserve_names;
@@ -30,6 +30,27 @@ pub fn tokens(text: &str, language: Language) -> Result<Vec<TokenWithSpan>, SqlE
     let mut tokens = join_literals(tokens)?;
     unreserve_names(&mut tokens);
     Ok(tokens)
+}
+
+/// Finds the bytes at which the tokens of a text lie.
+pub(crate) struct Offsets {
+    /// Where each character begins, and where the text ends.
+    characters: Vec<usize>,
+    /// The first character of each line.
+    lines: Vec<usize>,
+}
+
+impl Offsets {
+    pub(crate) fn of(text: &str) -> Self {
+        let breaks = (1..).zip(text.chars()).filter(|(_, c)| *c == '\n').map(|(next, _)| next);
+        let characters = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
+        Self { characters, lines: [0].into_iter().chain(breaks).collect() }
+    }
+
+    pub(crate) fn at(&self, Location { line, column }: Location) -> usize {
+        let start = self.lines.get((line as usize).wrapping_sub(1)).copied().unwrap_or_default();
+        self.characters[(start + column as usize).saturating_sub(1).min(self.characters.len() - 1)]
+    }
 }
 
 /// A parser of one statement. Use it within [`cortado_expr::fuel::run`].

@@ -59,6 +59,27 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
     Ok(joined)
 }
 
+/// Makes `'1.7 s'::interval(0)` of `interval(0) '1.7 s'`, whose precision the parser would drop.
+pub(crate) fn cast_precise_intervals(tokens: &mut Vec<TokenWithSpan>) {
+    for at in (0..tokens.len()).rev() {
+        if keyword_of(&tokens[at].token) != Keyword::INTERVAL {
+            continue;
+        }
+        let later = tokens.iter().enumerate().skip(at + 1);
+        let mut words = later.filter(|(_, next)| !matches!(next.token, Token::Whitespace(_)));
+        if let [
+            Some((_, Token::LParen)),
+            Some((_, Token::Number(..))),
+            Some((_, Token::RParen)),
+            Some((last, Token::SingleQuotedString(_))),
+        ] = [(); 4].map(|()| words.next().map(|(at, next)| (at, &next.token)))
+        {
+            tokens[at..=last].rotate_right(1);
+            tokens.insert(at + 1, TokenWithSpan::new(Token::DoubleColon, tokens[at].span));
+        }
+    }
+}
+
 /// Makes a token part of the one before it, if both are one literal.
 fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, CompileError> {
     match (&mut last.token, &next.token) {

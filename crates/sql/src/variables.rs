@@ -10,6 +10,7 @@ use cortado_types::{Dialect, Settings};
 
 /// In a search path, the schema that has the caller's name.
 pub const OWN_SCHEMA: &str = "\"$user\"";
+const READ_ONLY: &str = "transaction_read_only";
 /// Most schemas of a search path.
 const SEARCHED: usize = 64;
 
@@ -34,6 +35,8 @@ const fn free(name: &'static str, default: &'static str, check: fn(&str) -> Chec
 static VARIABLES: &[Variable] = &[
     free("application_name", "", |name| Ok(name.chars().take(63).collect())),
     fixed("bytea_output", "hex"),
+    // There are no functions, tablespaces or XML. Dumps set these.
+    free("check_function_bodies", "on", switch),
     free("client_encoding", "UTF8", |name| {
         one_of(&name.replace(['-', '\''], ""), "utf8, unicode, sql_ascii").map(|_| "UTF8".into())
     }),
@@ -42,13 +45,15 @@ static VARIABLES: &[Variable] = &[
         one_of(style.split(',').next().unwrap_or(style), "iso").map(|_| "ISO, MDY".into())
     }),
     fixed("default_table_access_method", "heap"),
+    fixed("default_tablespace", ""),
     free("default_transaction_isolation", "serializable", isolation),
     fixed("default_transaction_read_only", "off"),
     free("dialect", "cortado", |name| one_of(name, "cortado, postgres")),
     free("extra_float_digits", "1", |digits| one_of(digits, "1, 2, 3")),
+    fixed("idle_in_transaction_session_timeout", "0"),
     fixed("in_hot_standby", "off"),
     fixed("integer_datetimes", "on"),
-    fixed("IntervalStyle", "postgres"),
+    free("IntervalStyle", "postgres", |style| one_of(style, "postgres, iso_8601")),
     // Drivers switch it off around their queries of the catalog.
     fixed("jit", "off"),
     fixed("lc_collate", "C"),
@@ -57,14 +62,24 @@ static VARIABLES: &[Variable] = &[
     free("lock_timeout", "0", timeout),
     fixed("max_identifier_length", "100"),
     fixed("max_index_keys", "1024"),
+    // `pg_dump` switches it off, and the catalog then shows what PostgreSQL can restore.
+    free("row_security", "on", switch),
     free("search_path", "public", search_path),
     fixed("server_encoding", "UTF8"),
     fixed("server_version", concat!("14.0 (Cortado ", env!("CARGO_PKG_VERSION"), ")")),
     fixed("server_version_num", "140000"),
     fixed("standard_conforming_strings", "on"),
     free("statement_timeout", "0", timeout),
+    free("synchronize_seqscans", "on", switch),
+    // Every commit waits for its disks.
+    free("synchronous_commit", "on", |level| {
+        one_of(level, "on, off, local, remote_write, remote_apply").map(|_| "on".into())
+    }),
     free("TimeZone", "UTC", zone),
     free("transaction_isolation", "serializable", isolation),
+    free(READ_ONLY, "off", switch),
+    fixed("transaction_timeout", "0"),
+    fixed("xmloption", "content"),
 ];
 
 /// PostgreSQL's units of time, in milliseconds.
@@ -73,6 +88,11 @@ const UNITS: [(&str, f64); 7] =
 
 fn one_of(value: &str, all: &'static str) -> Checked {
     all.split(", ").find(|known| known.eq_ignore_ascii_case(value)).map(str::to_owned).ok_or(all)
+}
+
+fn switch(value: &str) -> Checked {
+    one_of(value, "on, off, true, false")
+        .map(|value| if value == "on" || value == "true" { "on" } else { "off" }.into())
 }
 
 /// Every level is serializable.
@@ -91,7 +111,8 @@ fn search_path(path: &str) -> Checked {
             _ => Err("names of schemas, such as billing, public"),
         }
     };
-    let schemas: Vec<_> = path.split(',').map(schema).collect::<Result<_, _>>()?;
+    let schemas: Vec<_> =
+        path.split(',').filter(|_| !path.is_empty()).map(schema).collect::<Result<_, _>>()?;
     if schemas.len() > SEARCHED { Err("at most 64 schemas") } else { Ok(schemas.join(", ")) }
 }
 
@@ -130,6 +151,12 @@ pub struct Assigned {
 }
 
 impl Assigned {
+    /// The value as `SHOW` gives it; `None` for the one that the session began with.
+    #[must_use]
+    pub fn value(&self) -> Option<&str> {
+        self.value.as_deref()
+    }
+
     /// Checks a name and a value.
     ///
     /// # Errors
@@ -161,24 +188,29 @@ pub enum Lifetime {
 
 /// The values of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Variables(BTreeMap<(&'static str, Lifetime), String>);
+pub struct Variables {
+    values: BTreeMap<(&'static str, Lifetime), String>,
+    /// Whether all nodes are known to have the [revised](Settings::is_revised) dialect `postgres`.
+    pub may_revise: bool,
+}
 
 impl Variables {
     /// Changes a value.
     pub fn set(&mut self, Assigned { name, value }: Assigned, lifetime: Lifetime) {
+        let lifetime = if name == READ_ONLY { Lifetime::Transaction } else { lifetime };
         let value = value.unwrap_or_else(|| self.lasting(name, Lifetime::Initial).to_owned());
-        self.0.retain(|(other, own), _| *other != name || *own > lifetime);
-        self.0.insert((name, lifetime), value);
+        self.values.retain(|(other, own), _| *other != name || *own > lifetime);
+        self.values.insert((name, lifetime), value);
     }
 
     /// Forgets the values that last at most so long.
     pub fn end(&mut self, lifetime: Lifetime) {
-        self.0.retain(|(_, own), _| *own > lifetime);
+        self.values.retain(|(_, own), _| *own > lifetime);
     }
 
     fn lasting(&self, name: &'static str, least: Lifetime) -> &str {
         let set = self
-            .0
+            .values
             .range((name, least)..=(name, Lifetime::Initial))
             .next()
             .map(|(_, value)| &**value);
@@ -197,6 +229,17 @@ impl Variables {
     /// All names and values.
     pub fn all(&self) -> impl Iterator<Item = (&'static str, &str)> {
         VARIABLES.iter().map(|variable| (variable.name, self.get(variable.name)))
+    }
+
+    /// Whether the transaction refuses changes.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        self.get(READ_ONLY) == "on"
+    }
+
+    /// Lets the transaction refuse changes.
+    pub fn set_read_only(&mut self) {
+        self.set(Assigned { name: READ_ONLY, value: Some("on".to_owned()) }, Lifetime::Transaction);
     }
 
     /// The limit of a statement, if there is one.
@@ -224,7 +267,7 @@ impl Variables {
         if all.clone().all(|schema| schema == "public") {
             return None;
         }
-        let mut schemas = Vec::from_iter(all);
+        let mut schemas = Vec::from_iter(all.filter(|schema| !schema.is_empty()));
         // Released programs reach `public` by this path.
         schemas.extend((schemas == [OWN_SCHEMA]).then_some("public"));
         Some(schemas)
@@ -243,6 +286,10 @@ impl Variables {
             if self.get("dialect") == "postgres" { Dialect::Postgres } else { Dialect::Cortado };
         let zone =
             Some(self.get("TimeZone")).filter(|name| !["UTC", "Etc/UTC", "GMT"].contains(name));
-        Settings { dialect, zone: zone.map(str::to_owned) }
+        Settings {
+            dialect,
+            zone: zone.map(str::to_owned),
+            is_revised: self.may_revise && dialect == Dialect::Postgres,
+        }
     }
 }

@@ -6,6 +6,9 @@ use crate::column_type::Type::{
 };
 use crate::ordered::{put_number, take_number};
 
+/// The type of the routines that tools leave out of their lists.
+const TRIGGER: u32 = 2_279;
+
 /// A row of `pg_type`.
 #[derive(Clone, Copy, Debug)]
 pub struct PgType {
@@ -88,6 +91,7 @@ pub fn oid_named(name: &str) -> Option<u32> {
         "float" => "float8",
         "decimal" => "numeric",
         "char" => "bpchar",
+        "trigger" => return Some(TRIGGER),
         name => name,
     };
     let row =
@@ -108,6 +112,20 @@ pub fn format_type(oid: u32, typmod: i32) -> String {
     format!("{}{size}{}", row.sql_name, if is_array { "[]" } else { "" })
 }
 
+/// The `typmod` of a `numeric` with declared digits.
+pub fn numeric_modifier(digits: u8, scale: u8) -> i32 {
+    (i32::from(digits) << 16 | i32::from(scale)) + 4
+}
+
+/// An item of an access control list. An empty grantee is everybody.
+pub fn acl_item(grantee: &str, letters: &str, owner: &str) -> String {
+    let [grantee, owner] = [grantee, owner].map(|name| {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        if is_plain { name.to_owned() } else { format!("\"{name}\"") }
+    });
+    format!("{grantee}={letters}/{owner}")
+}
+
 /// The bytes of a [`Type::NamedOid`].
 pub fn named_oid(oid: i128, name: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -123,7 +141,7 @@ pub fn oid_and_name(mut bytes: &[u8]) -> (i128, &[u8]) {
 
 /// A `regproc`; `-` is none. No relation lists routines, so the oid is a hash of the name.
 pub(crate) fn routine(name: &str) -> Option<Vec<u8>> {
-    let name = name.strip_prefix("pg_catalog.").unwrap_or(name);
+    let name = name.strip_prefix("pg_catalog.").unwrap_or(name).split('(').next()?;
     let hash =
         name.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
     let oid = if name == "-" { 0 } else { hash | 1 << 31 };

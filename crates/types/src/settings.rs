@@ -34,6 +34,8 @@ pub enum Choice {
     ShortNames,
     /// `substr`, `trim`, `regexp_matches`, `extract`, `round`, `power` and casts are those of PostgreSQL.
     Functions,
+    /// Further results are PostgreSQL's. Only [revised](Settings::is_revised) texts have this.
+    Revised,
 }
 
 impl Choice {
@@ -46,6 +48,9 @@ pub struct Settings {
     pub dialect: Dialect,
     /// The name of the zone in which instants have their days; `None` is UTC.
     pub zone: Option<String>,
+    /// Whether the dialect `postgres` is that of protocol 25. What release 0.2.0 has stored keeps its meaning.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_revised: bool,
 }
 
 impl Settings {
@@ -53,8 +58,13 @@ impl Settings {
         *self == Self::default()
     }
 
-    pub fn has(&self, _: Choice) -> bool {
-        self.dialect == Dialect::Postgres
+    pub fn has(&self, choice: Choice) -> bool {
+        self.dialect == Dialect::Postgres && (self.is_revised || !matches!(choice, Choice::Revised))
+    }
+
+    /// Whether `SET` can't tell it from other settings.
+    pub fn is_set_like(&self, other: &Self) -> bool {
+        (self.dialect, &self.zone) == (other.dialect, &other.zone)
     }
 }
 
@@ -78,7 +88,8 @@ pub struct Context {
 }
 
 /// What `regclass` and functions such as `pg_get_viewdef` know about an oid.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct CatalogObject {
     pub kind: ObjectKind,
     pub name: String,
@@ -88,16 +99,19 @@ pub struct CatalogObject {
     /// The size of a table.
     pub bytes: Option<u64>,
     /// Whether its name alone means something else, because of the search path.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_schema: bool,
     /// The comments on a relation, under 0, and on its columns, under their numbers.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub comments: Vec<(u16, String)>,
+    /// The columns that own sequences, with the names of these.
+    pub sequences: Vec<(String, String)>,
+    /// Who has privileges on it, with a list of these. Everybody is `public`.
+    pub holders: Vec<(String, String)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ObjectKind {
+    #[default]
     Relation,
     Constraint,
     Role,

@@ -176,7 +176,7 @@ fn older_nodes_inherit_only_what_is_spelled_alike() {
 
 #[test]
 fn the_dialect_changes_only_what_it_computes_otherwise() {
-    let settings = Settings { dialect: Dialect::Postgres, zone: None };
+    let settings = Settings { dialect: Dialect::Postgres, ..Settings::default() };
     for (value, rest, is_same) in [
         ("sum(tokens)", "WHERE subject NOT LIKE 'test%' AND model ILIKE '_'", true),
         ("count(*)", "WHERE subject ~ '^a' AND extract(hour FROM time) > 1", true),

@@ -2,7 +2,7 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, ColumnType, Element, Type, calendar};
+use cortado_types::{Choice, ColumnType, Element, SqlState, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
@@ -22,9 +22,17 @@ impl Compiler<'_> {
     /// Compiles `cast(x as type)`; `lenient` is `try_cast`, which gives null for what can't be
     /// converted.
     pub(crate) fn cast(&mut self, expr: &Expr, to: &DataType, lenient: bool) -> Compiled {
+        if let DataType::Interval { fields: None, precision: Some(digits) } = to
+            && self.program.has(Choice::Revised)
+        {
+            let whole =
+                self.cast(expr, &DataType::Interval { fields: None, precision: None }, lenient)?;
+            let digits = self.integer((*digits).min(6));
+            return self.invoke("rounded_interval", &[whole, digits]);
+        }
         let (ty, declared) = self.target(to)?;
-        let needs_value = matches!(declared, Declared::Length(_))
-            || (ty.is_numeric() && !self.program.is_corrected());
+        let needs_value =
+            declared.length().is_some() || (ty.is_numeric() && !self.program.is_corrected());
         if is_null(expr) && !needs_value {
             return Ok(self.null(ty));
         }
@@ -41,6 +49,12 @@ impl Compiler<'_> {
         if ty == Type::NamedOid {
             return self.named_oid(&plain_name(to), node);
         }
+        if plain_name(to) == "regtype[]" && self.ty(node) == Type::Array(Element::Int) {
+            return self.invoke("named_types", &[node]);
+        }
+        if !lenient {
+            self.check_literal(node, to, ty)?;
+        }
         if !lenient && let Some(subject) = self.converted_subject(node, ty) {
             return Ok(subject);
         }
@@ -52,6 +66,35 @@ impl Compiler<'_> {
             return Ok(node);
         }
         self.convert_to(node, ty, declared, lenient)
+    }
+
+    /// Refuses the literals that PostgreSQL takes for no value of a type. The values of rows keep their released casts.
+    fn check_literal(&self, node: NodeId, name: &DataType, ty: Type) -> Result<(), CompileError> {
+        let Some(literal) =
+            self.program.literal(node).filter(|_| self.program.has(Choice::Revised))
+        else {
+            return Ok(());
+        };
+        let number = match (literal, self.ty(node), ty) {
+            (Cell::Number(number), Type::Int, Type::Int) => number,
+            (Cell::Text(text), Type::Text, Type::Int) if text.contains(&b'.') => {
+                let text = String::from_utf8_lossy(text);
+                let message = format!("'{text}' is no whole number; cast it to numeric first");
+                return Err(CompileError::coded(SqlState::INVALID_TEXT, message));
+            }
+            (Cell::Text(text), Type::Text, Type::Int) => {
+                String::from_utf8_lossy(text).trim().parse().unwrap_or_default()
+            }
+            (Cell::Text(text), Type::Text, Type::Interval) => {
+                return self.check_units(&String::from_utf8_lossy(text));
+            }
+            _ => return Ok(()),
+        };
+        if matches!(&*plain_name(name), "smallint" | "int2") && i16::try_from(number).is_err() {
+            let message = format!("{number} is out of range for smallint; cast it to bigint");
+            return Err(CompileError::coded(SqlState::OUT_OF_RANGE, message));
+        }
+        Ok(())
     }
 
     fn target(&mut self, ty: &DataType) -> Result<(Type, Declared), CompileError> {
@@ -68,7 +111,7 @@ impl Compiler<'_> {
                 Ok((Type::Timestamp, declared))
             }
             None if name.contains("serial") => Err(CompileError::unsupported(format!(
-                "{ty} is not supported, since there are no sequences; use bigint or uuid, and give each row its id"
+                "{ty} is a type only for a new column of a table; write bigint"
             ))),
             target => target.ok_or_else(|| {
                 format!("'{ty}' is no type that a value can be cast to; expected {TYPES}").into()
@@ -83,10 +126,15 @@ impl Compiler<'_> {
         declared: Declared,
         lenient: bool,
     ) -> Compiled {
-        if let Declared::Length(length) = declared {
+        if let Some(length) = declared.length() {
             let text = self.convert(node, Type::Text)?;
             let length = self.program.apply(Op::Number(length.into()), Type::Int);
-            return Ok(self.kernel("left", &[text, length]));
+            let cut = self.kernel("left", &[text, length]);
+            return if matches!(declared, Declared::Padded(_)) {
+                self.unpadded(cut)
+            } else {
+                Ok(cut)
+            };
         }
         let to = match (self.ty(node).element().and_then(Type::shown_scale), to) {
             (Some(scale), Type::Array(Element::Numeric(_))) => Type::Array(Element::Numeric(scale)),
@@ -107,6 +155,11 @@ impl Compiler<'_> {
             own => Type::Decimal(own.scale().unwrap_or(NUMERIC_SCALE)),
         };
         self.convert_within(node, to, MAX_DIGITS, lenient)
+    }
+
+    /// A text without the blanks at its end.
+    pub fn unpadded(&mut self, text: NodeId) -> Compiled {
+        self.invoke("without_blanks", &[text])
     }
 
     /// The value as another type, as `cast` gives it.
@@ -178,6 +231,11 @@ impl Compiler<'_> {
         if !known && from != to {
             return Err(format!("{from:#} can't be cast to {to:#}").into());
         }
+        let is_exact = to != Type::Int && to.shown_scale().is_some();
+        let node = match from == Type::Float && is_exact && self.program.has(Choice::Revised) {
+            true => self.kernel("reliable_digits", &[node]),
+            false => node,
+        };
         // A number with fewer fractional digits is rounded first.
         let node = match (from.scale(), to.scale()) {
             (Some(from), Some(to)) if to < from => {
@@ -264,6 +322,7 @@ impl Compiler<'_> {
         let (to, declared) = self.target(data_type)?;
         let text = value.value.clone().into_string().ok_or_else(wrong)?;
         let node = self.text_literal(&text);
+        self.check_literal(node, data_type, to)?;
         if let Some(value) = self.literal_as(node, to)?.filter(|_| declared == Declared::Type) {
             return Ok(value);
         }

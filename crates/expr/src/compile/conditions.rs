@@ -54,6 +54,8 @@ impl Compiler<'_> {
         let (left, right) =
             (self.converted_beside(left, right), self.converted_beside(right, left));
         let (left, right) = self.adapted(left, right);
+        let (left, right) =
+            (self.unpadded_beside(left, right)?, self.unpadded_beside(right, left)?);
         let (left, right) = (self.as_day_beside(left, right), self.as_day_beside(right, left));
         match (self.ty(left).scale(), self.ty(right).scale()) {
             (Some(l), Some(r)) => Ok((self.align(left, r)?, self.align(right, l)?)),
@@ -71,6 +73,18 @@ impl Compiler<'_> {
     /// A value whose bytes are equal wherever these values are, and in their order.
     pub fn comparison_key(&mut self, node: NodeId) -> NodeId {
         if self.ty(node).has_spellings() { self.kernel("comparison_key", &[node]) } else { node }
+    }
+
+    /// A text without its last blanks if the other one is a `char(n)`, unless it is a column.
+    fn unpadded_beside(&mut self, node: NodeId, other: NodeId) -> Compiled {
+        let is_column = |node: NodeId| match self.program.nodes[node].op {
+            Op::Column(column) => Some(self.program.remarks.padded.contains(&column)),
+            _ => None,
+        };
+        match (is_column(node), self.ty(node), is_column(other)) {
+            (None, Type::Text, Some(true)) => self.unpadded(node),
+            _ => Ok(node),
+        }
     }
 
     /// A literal midnight as its day if the other value is a date, so that no row's date has to be converted.

@@ -9,6 +9,9 @@ use crate::error::CompileError;
 use crate::generic::Parameters;
 use crate::program::{NodeId, Op};
 
+/// The name that marks a call whose effect is over.
+pub const PERFORMED: &str = "\0";
+
 impl Compiler<'_> {
     pub(super) fn context(&mut self, name: &str) -> Result<Context, CompileError> {
         self.program.remarks.context.clone().filter(|_| self.program.is_corrected()).ok_or_else(
@@ -93,19 +96,39 @@ impl Compiler<'_> {
         }
     }
 
-    /// Compiles `set_config`. A query changes no setting, so the value must be the current one.
-    pub(crate) fn unchanged_setting(
+    /// Compiles a call whose effect the session has had. Its last arguments are [`PERFORMED`] and its value.
+    pub(crate) fn performed(
         &mut self,
         name: &str,
-        [wanted, value, _]: [&Expr; 3],
+        args: &[&Expr],
+        takes: &[Type],
+        gives: Type,
     ) -> Compiled {
+        match (args, name) {
+            ([given @ .., Expr::Identifier(mark), value], _) if mark.value == PERFORMED => {
+                // They may be parameters, or aggregates.
+                for (arg, ty) in given.iter().zip(takes) {
+                    self.argument(arg, *ty)?;
+                }
+                self.expression(value).and_then(|value| self.convert(value, gives))
+            }
+            (_, "set_config") => self.unchanged_setting(name, exactly(name, args)?),
+            ([], "pg_advisory_unlock_all") => Ok(self.text_literal("")),
+            _ => Err(CompileError::unsupported(format!(
+                "'{name}' can't stand here; see Sequences in docs/reference/sql.md"
+            ))),
+        }
+    }
+
+    /// Compiles a `set_config` that can change no setting, so the value must be the current one.
+    fn unchanged_setting(&mut self, name: &str, [wanted, value, _]: [&Expr; 3]) -> Compiled {
         let current = self.setting(name, [wanted])?;
         if self
             .known_text(value, "value")?
             .is_some_and(|value| self.text_literal(&value) != current)
         {
             return Err(CompileError::unsupported(format!(
-                "'{name}' can't change a setting; use SET"
+                "'{name}' changes a setting only as an item of the outermost SELECT"
             )));
         }
         Ok(current)

@@ -43,6 +43,14 @@ impl Compiler<'_> {
         self.moved_by(node, interval).map(Some)
     }
 
+    pub(super) fn check_units(&self, interval: &str) -> Result<(), CompileError> {
+        if self.program.has(Choice::Revised) && Interval::repeats_unit(interval) {
+            let message = format!("'{interval}' has a unit twice; add two intervals with +");
+            return Err(CompileError::coded(SqlState::INVALID_TIME, message));
+        }
+        Ok(())
+    }
+
     /// Reads an interval, or a text that stands for one; `None` for a null.
     pub(super) fn interval(&mut self, expr: &Expr) -> Result<Option<Interval>, CompileError> {
         let wrong = || {
@@ -90,6 +98,7 @@ impl Compiler<'_> {
             }
         };
         let text = text.trim_matches('\'');
+        self.check_units(text)?;
         let interval = match unit {
             None if self.program.is_corrected() => {
                 unit::interval(text, None).or_else(|| Interval::parse(text))

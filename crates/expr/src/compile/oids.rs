@@ -122,8 +122,12 @@ impl Compiler<'_> {
 
     /// Compiles a cast to `regclass` or one of its kin.
     pub(super) fn named_oid(&mut self, ty: &str, node: NodeId) -> Compiled {
-        if ty == "regproc" {
-            return self.convert(node, Type::NamedOid);
+        if ty.starts_with("regproc") {
+            let nameless = self.null(Type::Text);
+            return match self.ty(node) {
+                Type::Int => self.invoke("named_oid", &[node, nameless]),
+                _ => self.convert(node, Type::NamedOid),
+            };
         }
         let oid = self.oid(ty, node)?;
         let name = if let Some(kind) = kind_of(ty) {
@@ -192,6 +196,59 @@ impl Compiler<'_> {
                 .map(move |(column, text)| (key(*column).into(), (&**text).into()))
         });
         self.looked_up(key, texts.collect(), [Element::Int, Element::Text])
+    }
+
+    /// The sequence that a column owns.
+    pub(crate) fn owned_sequence(&mut self, name: &str, [table, column]: [&Expr; 2]) -> Compiled {
+        let oid = self.expression(table).and_then(|node| self.oid("regclass", node))?;
+        let key = self
+            .expression(column)
+            .and_then(|column| self.invoke_as(name, "column_key", &[oid, column]))?;
+        let objects = self.objects(name, ObjectKind::Relation)?;
+        let names = objects.iter().flat_map(|(oid, object)| {
+            let owned = object.sequences.iter();
+            owned.map(move |(column, own)| (format!("{oid} {column}").into(), (&**own).into()))
+        });
+        self.looked_up(key, names.collect(), [Element::Text; 2])
+    }
+
+    pub(crate) fn temporary_schema(&mut self, name: &str, []: [&Expr; 0]) -> Compiled {
+        let mut schemas = self.objects(name, ObjectKind::Schema)?.into_iter();
+        let own = schemas.find(|(_, schema)| schema.name.starts_with("pg_temp"));
+        Ok(self.integer(own.map_or(0, |(oid, _)| oid)))
+    }
+
+    /// Compiles `acldefault(kind, owner)`.
+    pub(crate) fn default_acl(&mut self, name: &str, [kind, owner]: [&Expr; 2]) -> Compiled {
+        let owner = self.about(name, [owner], ObjectKind::Role, |role| &role.name)?;
+        self.expression(kind).and_then(|kind| self.invoke_as(name, "owners_acl", &[kind, owner]))
+    }
+
+    /// Compiles `has_table_privilege` and its kin. A column has the privileges of its table.
+    pub(crate) fn has_privilege(&mut self, name: &str, args: &[&Expr]) -> Compiled {
+        let (user, object, wanted) = match (args, name == "has_column_privilege") {
+            ([object, wanted], false) | ([object, _, wanted], true) => (None, object, wanted),
+            ([user, object, wanted], false) | ([user, object, _, wanted], true) => {
+                (self.known_text(user, "name of a role")?, object, wanted)
+            }
+            _ => {
+                return Err(format!(
+                    "'{name}' takes an object and a privilege, maybe behind a role"
+                )
+                .into());
+            }
+        };
+        let user = user.map_or_else(|| self.context(name).map(|context| context.user), Ok)?;
+        let wanted = self.known_text(wanted, "privilege")?.unwrap_or_default().to_uppercase();
+        let ty = if name == "has_schema_privilege" { "regnamespace" } else { "regclass" };
+        let oid = self.expression(object).and_then(|node| self.oid(ty, node))?;
+        let holds = |(holder, has): &(String, String)| {
+            (*holder == user || holder == "public")
+                && has.split(", ").any(|own| wanted.split(',').any(|one| one.trim() == own))
+        };
+        let objects = self.objects(name, kind_of(ty).unwrap_or_default())?;
+        let held = objects.iter().filter(|(_, object)| object.holders.iter().any(holds));
+        self.among(oid, held.map(|(oid, _)| *oid).chain([0]), |this, oid| Ok(this.integer(oid)))
     }
 
     pub(crate) fn size(&mut self, name: &str, [table]: [&Expr; 1]) -> Compiled {

@@ -10,7 +10,7 @@ use crate::program::NodeId;
 const SPLIT: &str = "regexp_split_to_table";
 
 /// Each function's names, and for each column its name and the function that makes its array.
-const SETS: [(&str, &[(&str, &str)]); 12] = [
+const SETS: [(&str, &[(&str, &str)]); 13] = [
     ("unnest", &[]),
     (SPLIT, &[]),
     ("generate_series", &[("generate_series", "timestamp_series")]),
@@ -22,6 +22,7 @@ const SETS: [(&str, &[(&str, &str)]); 12] = [
     ("json_object_keys", &[("json_object_keys", "jsonb_keys")]),
     ("jsonb_each json_each", &[("key", "jsonb_keys"), ("value", "jsonb_values")]),
     ("jsonb_each_text json_each_text", &[("key", "jsonb_keys"), ("value", "jsonb_values_text")]),
+    ("pg_options_to_table", &[("option_name", "option_names"), ("option_value", "option_values")]),
     ("_pg_expandarray", &[("_pg_expandarray", "placed_items")]),
 ];
 

@@ -23,6 +23,8 @@ pub enum Declared {
     Digits(u8),
     /// A text with at most so many characters.
     Length(u32),
+    /// The same for `char(n)`. It is kept without the blanks at its end, and shown with them.
+    Padded(u32),
 }
 
 impl Declared {
@@ -52,7 +54,10 @@ impl Declared {
                 let CharacterLength::IntegerLength { length, unit: None } = *length else {
                     return None;
                 };
-                Some((Type::Text, Self::Length(length.try_into().ok()?)))
+                let is_padded = matches!(name, DataType::Char(_) | DataType::Character(_))
+                    && settings.has(Choice::Revised);
+                let declared = if is_padded { Self::Padded } else { Self::Length };
+                Some((Type::Text, declared(length.try_into().ok()?)))
             }
             DataType::Timestamp(Some(digits @ 0..=6), zone) => Some((
                 Self::under(&DataType::Timestamp(None, *zone), settings)?.0,
@@ -70,9 +75,8 @@ impl Declared {
             other => {
                 let ty = match &*plain_name(other) {
                     "timestamp" if settings.has(Choice::LocalTimestamp) => Type::LocalTimestamp,
-                    "regclass" | "regtype" | "regnamespace" | "regrole" | "regproc" => {
-                        Type::NamedOid
-                    }
+                    "regclass" | "regtype" | "regnamespace" | "regrole" | "regproc"
+                    | "regprocedure" => Type::NamedOid,
                     "oid" => Type::Int,
                     "name" | "bpchar" | "\"char\"" => Type::Text,
                     name => Type::named(name)?,
@@ -87,6 +91,11 @@ impl Declared {
         if let Self::Digits(digits) = self { digits } else { MAX_DIGITS }
     }
 
+    /// Most characters of a text.
+    pub const fn length(self) -> Option<u32> {
+        if let Self::Length(length) | Self::Padded(length) = self { Some(length) } else { None }
+    }
+
     /// The name of a type, as it was declared.
     pub fn name(self, ty: Type) -> String {
         match (self, ty) {
@@ -94,6 +103,7 @@ impl Declared {
             (Self::Digits(digits), Type::Decimal(scale)) => format!("decimal({digits}, {scale})"),
             (Self::Digits(digits), _) if ty.is_timestamp() => format!("timestamp({digits})"),
             (Self::Length(length), _) => format!("varchar({length})"),
+            (Self::Padded(length), _) => format!("char({length})"),
             _ => format!("{ty:#}"),
         }
     }

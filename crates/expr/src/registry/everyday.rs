@@ -62,6 +62,13 @@ pub(super) static ENTRIES: &[Entry] = &[
         .internal(),
     rowwise("pg_size_pretty", &[INT], TEXT, |r| value(exact::size(r.number(0)))),
     rowwise("pi", &[], FLOAT, |_| value(pack(std::f64::consts::PI)?)),
+    // The 15 digits that each float holds.
+    kernel("reliable_digits", &[Float], Float, |a, _| {
+        Ok(a.floats(|all| {
+            format!("{all:.14e}").parse().ok().filter(|few: &f64| few.is_finite()).unwrap_or(all)
+        }))
+    })
+    .internal(),
     kernel("cbrt", &[Float], Float, |a, _| Ok(a.floats(libm::cbrt))),
     kernel("degrees", &[Float], Float, |a, _| Ok(a.floats(|angle| angle / DEGREE))).fallible(),
     kernel("radians", &[Float], Float, |a, _| Ok(a.floats(|angle| angle * DEGREE))),

@@ -126,7 +126,9 @@ impl Connection {
     ) -> Result<(), Failure> {
         let (width, is_binary) = (rows.columns.len(), options.format == CopyFormat::Binary);
         let zone = self.session.variables().zone();
-        let columns = with_codecs(rows.columns.clone(), is_binary);
+        let (mut columns, is_iso) =
+            (with_codecs(rows.columns.clone(), is_binary), self.has_iso_intervals());
+        columns.iter_mut().for_each(|(_, codec)| *codec = codec.with_iso_intervals(is_iso));
         let (mut rows, mut text) = (rows.into_reader()?, Vec::new());
         let mut bytes = if is_binary { BINARY_HEAD.to_vec() } else { Vec::new() };
         let is_usual = b",;|\t".contains(&options.delimiter)

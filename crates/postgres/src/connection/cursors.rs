@@ -1,16 +1,22 @@
 //! Cursors: portals that statements make and read.
 
 use cortado_engine::sql::{Query, SqlState, Statement};
-use cortado_session::{Answer, Rows, RowsReader};
+use cortado_session::{Answer, Cursor, Rows, RowsReader};
 
 use super::extended::bytes_of;
-use super::{Connection, Portal};
+use super::{Connection, Hold, Portal};
 use crate::failure::Failure;
 use crate::values::Codec;
 
 impl Connection {
     /// Keeps the rows of a query under a name.
-    pub(super) fn declare(&mut self, name: &str, query: &Query, rows: Rows) -> Result<(), Failure> {
+    pub(super) fn declare(
+        &mut self,
+        name: &str,
+        query: &Query,
+        is_held: bool,
+        rows: Rows,
+    ) -> Result<(), Failure> {
         self.check_new_portal(name)?;
         let script = self.script(&query.text)?;
         let portal = Portal {
@@ -19,15 +25,43 @@ impl Connection {
             parameters: Vec::new(),
             codecs: rows.columns.iter().map(|(_, ty)| Codec::new(*ty, false)).collect(),
             columns: rows.columns.clone(),
+            digits: rows.digits.clone(),
+            hold: match is_held {
+                false => Hold::No,
+                true if self.session.is_in_transaction() => Hold::Pending,
+                true => Hold::Committed,
+            },
             rows: Some(rows.into_reader()?),
         };
         self.portals.insert(name.to_owned(), portal);
         Ok(())
     }
 
+    /// Closes the portals that end with a transaction.
+    pub(super) fn end_portals(&mut self, has_committed: bool) {
+        self.portals.retain(|_, portal| {
+            if has_committed && portal.hold == Hold::Pending {
+                portal.hold = Hold::Committed;
+            }
+            portal.hold == Hold::Committed
+        });
+    }
+
+    /// Lets the next statement see them in `pg_cursors`.
+    pub(super) fn list_cursors(&mut self) {
+        let named = self.portals.iter().filter(|(name, _)| !name.is_empty());
+        let cursor = |(name, portal): (&String, &Portal)| Cursor {
+            name: name.clone(),
+            script: portal.script.clone(),
+            is_held: portal.hold != Hold::No,
+        };
+        self.session.set_cursors(named.map(cursor).collect());
+    }
+
     /// The next rows, as a result of their own.
     pub(super) async fn fetch(&mut self, name: &str, most: u64) -> Result<Rows, Failure> {
-        let columns = self.portal(name)?.columns.clone();
+        let (columns, digits) =
+            self.portal(name).map(|portal| (portal.columns.clone(), portal.digits.clone()))?;
         let (mut fetched, left) =
             (self.session.new_rows(columns.len())?, self.rows_of(name).await?);
         for _ in 0..most {
@@ -37,7 +71,7 @@ impl Connection {
         }
         left.shrink();
         let mut rows = fetched.finish()?;
-        rows.columns = columns;
+        (rows.columns, rows.digits) = (columns, digits);
         Ok(rows)
     }
 

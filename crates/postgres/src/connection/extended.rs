@@ -14,7 +14,7 @@ use pgwire::messages::extendedquery::{
 use pgwire::messages::response::EmptyQueryResponse;
 
 use super::running::stands_alone;
-use super::{Columns, Connection, Portal, Prepared, Room};
+use super::{Columns, Connection, Hold, Portal, Prepared, Room};
 use crate::failure::Failure;
 use crate::values::{Codec, carrier, declared};
 use crate::wire::MESSAGE_TIME;
@@ -42,7 +42,9 @@ fn check_room(
 }
 
 fn no_portal(name: &str) -> Failure {
-    let message = format!("there is no cursor or portal '{name}'; each ends with its transaction");
+    let message = format!(
+        "there is no cursor or portal '{name}'; each ends with its transaction, unless it is WITH HOLD"
+    );
     Failure::new(SqlState::NO_SUCH_PORTAL, message)
 }
 
@@ -169,11 +171,13 @@ impl Connection {
             types[at].map_or((inferred, carrier(inferred).2), |ty| (ty, ids[at]))
         };
         let parameters = Vec::from_iter((0..count).map(parameter));
+        let digits = described.as_ref().map(Description::digits).unwrap_or_default();
         let columns = described.map(|described| described.columns);
         let bytes =
             bytes_of(&script, columns.as_deref().unwrap_or_default()) + size_of_val(&*parameters);
         let room = self.room(&name, bytes, 0)?;
-        self.prepared.insert(name, Arc::new(Prepared { script, parameters, columns, room }));
+        self.prepared
+            .insert(name, Arc::new(Prepared { script, parameters, columns, digits, room }));
         self.wire.send(&ParseComplete::new())
     }
 
@@ -205,7 +209,11 @@ impl Connection {
         let codecs = codecs(columns.iter().map(|(_, ty)| *ty), &bind.result_column_format_codes)?;
         let values: usize = bind.parameters.iter().flatten().map(|value| value.len()).sum();
         let room = self.room_of_portal(&name, bytes_of(&script, &columns) + values)?;
-        self.portals.insert(name, Portal { script, parameters, room, columns, codecs, rows: None });
+        let (digits, hold) = (prepared.digits.clone(), Hold::No);
+        self.portals.insert(
+            name,
+            Portal { script, parameters, room, columns, digits, codecs, hold, rows: None },
+        );
         self.wire.send(&BindComplete::new())
     }
 
@@ -213,14 +221,15 @@ impl Connection {
         let name = describe.name.unwrap_or_default();
         if describe.target_type != TARGET_TYPE_BYTE_STATEMENT {
             let portal = self.portal(&name)?;
-            let (columns, codecs) = (portal.columns.clone(), portal.codecs.clone());
-            return self.describe_rows(&columns, &codecs);
+            let (columns, digits, codecs) =
+                (portal.columns.clone(), portal.digits.clone(), portal.codecs.clone());
+            return self.describe_rows(&columns, &digits, &codecs);
         }
         let prepared = self.statement(&name)?;
         let columns = prepared.columns.clone()?;
         let ids = prepared.parameters.iter().map(|(_, id)| *id).collect();
         self.wire.send(&ParameterDescription::new(ids))?;
-        self.describe_rows(&columns, &[])
+        self.describe_rows(&columns, &prepared.digits, &[])
     }
 
     pub(super) async fn execute(&mut self, execute: Execute) -> Result<(), Failure> {

@@ -35,14 +35,14 @@ impl Connection {
             if is_atomic
                 && at + 1 < all.len()
                 && (statement.is_change()
-                    || matches!(statement, Statement::Set(..) | Statement::Declare(..)))
+                    || matches!(statement, Statement::Set(..) | Statement::Declare { .. }))
             {
                 self.begin_implicit().await?;
             }
             if let Some(rows) = self.run(&script, at).await? {
                 let codecs =
                     Vec::from_iter(rows.columns.iter().map(|(_, ty)| Codec::new(*ty, false)));
-                self.describe_rows(&rows.columns, &codecs)?;
+                self.describe_rows(&rows.columns, &rows.digits, &codecs)?;
                 self.send_rows(statement, &mut rows.into_reader()?, &codecs, u64::MAX).await?;
             }
         }
@@ -80,8 +80,8 @@ impl Connection {
                 let message = "COPY writes no file of a node; write TO STDOUT, or psql's \\copy";
                 return Err(Failure::new(SqlState::FORBIDDEN, message));
             }
-            Statement::Declare(..) if !self.session.is_in_transaction() => {
-                let message = "a cursor needs a transaction; send BEGIN first";
+            Statement::Declare { is_held: false, .. } if !self.session.is_in_transaction() => {
+                let message = "a cursor needs a transaction; send BEGIN first, or write WITH HOLD";
                 return Err(Failure::new(SqlState::NO_TRANSACTION, message));
             }
             Statement::Begin { is_read_only: true } if self.is_implicit => {
@@ -103,8 +103,8 @@ impl Connection {
             (Statement::CopyOut(_, options), Answer::Rows(rows)) => {
                 self.copy_out(rows, options).await?
             }
-            (Statement::Declare(name, query), Answer::Rows(rows)) => {
-                self.declare(name, query, rows)?
+            (Statement::Declare { name, query, is_held }, Answer::Rows(rows)) => {
+                self.declare(name, query, *is_held, rows)?
             }
             (Statement::Fetch(most, name), _) => return self.fetch(name, *most).await.map(Some),
             (Statement::Move(most, name), _) => {
@@ -131,7 +131,6 @@ impl Connection {
                 return Ok(Some(rows));
             }
             (Statement::Discard(what), _) => self.discard(what)?,
-            (Statement::Commit | Statement::Rollback, _) => self.portals.clear(),
             _ => {}
         }
         self.wire.send(&CommandComplete::new(tag)).map(|()| None)
@@ -153,10 +152,11 @@ impl Connection {
     /// Has the session run a statement, and passes its warnings on.
     pub(super) async fn perform(&mut self, script: &Script, at: usize) -> Result<Answer, Failure> {
         let (began, notices) = (Instant::now(), Notices::default());
+        self.list_cursors();
         let (asked, wire) = (self.cancellation.requested(), &mut self.wire);
         let statement = &script.statements()[at];
         let only_reads = statement.has_rows() && !statement.is_change()
-            || matches!(statement, Statement::CopyOut(..) | Statement::Declare(..));
+            || matches!(statement, Statement::CopyOut(..) | Statement::Declare { .. });
         let cancelled = async {
             tokio::select! {
                 () = asked => {}
@@ -166,6 +166,9 @@ impl Connection {
         let answer = Box::pin(self.session.execute_until(script, at, &notices, cancelled)).await;
         // Nobody could continue its job.
         let _ = self.session.cancel().await;
+        if matches!(statement, Statement::Commit | Statement::Rollback) {
+            self.end_portals(matches!(answer, Ok(Answer::Committed)));
+        }
         self.is_implicit &= self.session.is_in_transaction();
         self.host.ran(script, at, began.elapsed(), answer.as_ref().err());
         for (is_warning, text) in notices.take() {

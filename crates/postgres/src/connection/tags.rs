@@ -17,6 +17,10 @@ pub(super) fn of_answer(statement: &Statement, answer: &Answer) -> String {
 
 pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
     let words = match statement.main() {
+        _ if matches!(statement, Statement::With(with) if with.is_merge) => {
+            return format!("MERGE {rows}");
+        }
+        Statement::Lock { .. } => "LOCK TABLE",
         Statement::Insert(_) => return format!("INSERT 0 {rows}"),
         Statement::Change(change) if change.assignments.is_empty() => {
             return format!("DELETE {rows}");
@@ -25,7 +29,7 @@ pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
         Statement::CopyIn(..) | Statement::CopyOut(..) => return format!("COPY {rows}"),
         Statement::Fetch(..) => return format!("FETCH {rows}"),
         Statement::Move(..) => return format!("MOVE {rows}"),
-        Statement::Declare(..) => "DECLARE CURSOR",
+        Statement::Declare { .. } => "DECLARE CURSOR",
         Statement::Close(_) => "CLOSE CURSOR",
         Statement::DiscardTemporary => "DISCARD TEMP",
         Statement::CreateTable(new) if new.constraints.is_empty() => {

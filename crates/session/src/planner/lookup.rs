@@ -22,7 +22,7 @@ use super::{Lookup, Planner};
 use crate::input::{Copied, Input};
 use crate::relation::Relation;
 use crate::sources::{Delegated, EVENTS_OF, Sources, StreamSource, view_name};
-use crate::system::{Layout, Packed};
+use crate::system::{Layout, Packed, row_of_sequence};
 use crate::tables::Table;
 use crate::transaction::rights::Outer;
 use crate::views::named::OpenView;
@@ -95,7 +95,15 @@ impl Planner {
         if name.starts_with(TEMPORARY)
             && let Some(table) = txn.temporary().named(name)
         {
+            if table.kind == ObjectKind::View {
+                let view = table.clone();
+                sources.has_private = true;
+                return Box::pin(add_plain_view(txn, key, &view, sources)).await.map(|()| true);
+            }
             let table = Table::of(table, &[])?;
+            if table.extras.numbering.is_some() {
+                return Box::pin(add_sequence(txn, key, table, sources)).await.map(|()| true);
+            }
             sources.add_private(key, cx.original(table.id).unwrap_or(&table).stored());
             return Ok(true);
         }
@@ -111,6 +119,12 @@ impl Planner {
             match object.kind {
                 ObjectKind::Table => {
                     let table = txn.table(object.id, &Keys::NONE).await?;
+                    if table.extras.numbering.is_some() {
+                        sources.full_names.insert(key.to_owned(), object.full_name());
+                        return Box::pin(add_sequence(txn, key, table, sources))
+                            .await
+                            .map(|()| true);
+                    }
                     let stored = cx.original(table.id).unwrap_or(&table).stored();
                     sources.catalog.stored.insert(key.to_owned(), stored);
                     sources.tables.insert(key.to_owned(), table);
@@ -259,6 +273,25 @@ pub(crate) async fn add_stream(
         schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
     sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms });
     Ok(true)
+}
+
+/// Adds the one row of a sequence. As its numbers do, it lies outside of the transaction.
+async fn add_sequence(
+    txn: &mut Transaction,
+    key: &str,
+    mut sequence: Table,
+    sources: &mut Sources,
+) -> Result<(), Error> {
+    if txn.is_committed(sequence.id).await? {
+        let mut now = txn.sibling();
+        if now.catalog().await?.object(sequence.id).is_some() {
+            sequence = now.table(sequence.id, &Keys::NONE).await?;
+        }
+    }
+    let Packed { table, blocks } = row_of_sequence(&sequence).pack(&txn.me())?;
+    txn.keep_private(blocks);
+    sources.add_private(key, table);
+    Ok(())
 }
 
 /// The rows of a `COPY` as a table that only this session has.

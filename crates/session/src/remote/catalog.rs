@@ -25,6 +25,8 @@ use crate::terms;
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 /// The catalog remembers only its last commits, so a commit names a version that is at most so old: before protocol 25, and with it.
 const FRESH_FOR: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
+/// A reservation may have ended if its renewal takes so long.
+const LOST_AFTER: Duration = Duration::from_secs(6);
 /// How long a statement waits for the end of its reservations. They also end by themselves.
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 /// The longest pause while another session has reserved a table.
@@ -270,6 +272,33 @@ impl CatalogClient {
                 }
                 Verdict::Unknown => return Err(refusal(Verdict::Busy)),
                 verdict => return Err(refusal(verdict)),
+            }
+        }
+    }
+
+    /// Reserves keys that no commit frees. Returns whether it has them.
+    pub(crate) async fn hold(&mut self, keys: &Footprint, waits: bool) -> Result<bool, Error> {
+        let (wanted, began) = (reservation(keys.clone(), 0), Instant::now());
+        (self.has_outboxes, self.has_keys) = (true, true);
+        loop {
+            match self.send(&wanted).await?.0 {
+                Verdict::Committed | Verdict::Stale => return Ok(true),
+                Verdict::Busy if !waits => return Ok(false),
+                Verdict::Busy if self.lock_timeout.is_none_or(|limit| began.elapsed() < limit) => {}
+                Verdict::Unknown if began.elapsed() < self.port.patience() => {}
+                verdict => return Err(refusal(verdict)),
+            }
+            tokio::time::sleep(LONGEST_PAUSE).await;
+        }
+    }
+
+    /// Renews such keys, until it can't be sure of them any more.
+    pub(crate) async fn keep_holding(mut self, keys: Footprint) {
+        loop {
+            tokio::time::sleep(RENEW_EVERY).await;
+            let renewed = tokio::time::timeout(LOST_AFTER, self.hold(&keys, false)).await;
+            if !matches!(renewed, Ok(Ok(true))) {
+                return;
             }
         }
     }

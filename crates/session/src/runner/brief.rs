@@ -59,7 +59,8 @@ impl Run<'_> {
             return Ok(None);
         };
         let (columns, port) = (brief.plan.columns.clone(), self.txn.port());
-        Rows::of_typed(columns, rows, (self.cx.folder(), port.as_deref())).map(Some)
+        let rows = Rows::of_typed(columns, rows, (self.cx.folder(), port.as_deref()))?;
+        Ok(Some(Rows { digits: brief.plan.digits().clone(), ..rows }))
     }
 
     /// New parts, whose blocks the transaction gets. It depends on the keys that are `searched` in a table.

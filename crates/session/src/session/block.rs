@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::draft::Saved;
 use crate::input::Input;
-use crate::runner::numbers::Numbers;
+use crate::runner::effects::Performed;
 use crate::runner::{Intake, Runner};
 use crate::transaction::Transaction;
 use crate::{Answer, Script, StatementContext};
@@ -57,7 +57,7 @@ pub(super) struct Ran {
     pub(super) variables: Variables,
     pub(super) input: Option<Input>,
     pub(super) intake: Intake,
-    pub(super) numbers: Numbers,
+    pub(super) performed: Performed,
     /// JSON, or a hash of its rows.
     pub(super) answer: Value,
 }
@@ -152,7 +152,7 @@ impl Block {
                 "ROLLBACK could not take this statement back; run it outside of the transaction";
             return Err(Error::coded(SqlState::IN_TRANSACTION, message));
         }
-        if statement.is_change() && self.is_read_only {
+        if statement.is_change() && (self.is_read_only || cx.env.variables.is_read_only()) {
             return Err(Error::coded(SqlState::READ_ONLY, "this transaction is READ ONLY"));
         }
         let answers = self.recalled.as_mut().filter(|_| statement.is_change());
@@ -174,7 +174,7 @@ impl Block {
                 variables: cx.env.variables.clone(),
                 input: cx.env.input.clone(),
                 intake: runner.intake(),
-                numbers: runner.numbers.clone(),
+                performed: runner.performed.clone(),
                 answer: fingerprint(answer)?,
             });
         }

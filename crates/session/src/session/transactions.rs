@@ -81,7 +81,11 @@ impl Session {
             Ok(Answer::Unchanged)
         };
         self.end_unless_in_block();
-        self.runner.numbers = Default::default();
+        self.runner.performed = Default::default();
+        if !matches!(statement, Statement::Rollback | Statement::Set(..) | Statement::Discard(_)) {
+            self.learn_dialect().await.inspect_err(|_| self.fail_transaction())?;
+            self.runner.effects.locks.check().inspect_err(|_| self.fail_transaction())?;
+        }
         if statement.is_change() {
             self.txn.check_writer().inspect_err(|_| self.fail_transaction())?;
         }
@@ -172,6 +176,9 @@ impl Session {
         run.txn.expect_busy_streams();
         run.txn.catalog().await?;
         self.block = Some(Block::new(run.cx, is_read_only, recall(run, call.at).await?));
+        if is_read_only {
+            self.env.variables.set_read_only();
+        }
         Ok(Answer::Began)
     }
 
@@ -214,7 +221,7 @@ impl Session {
             self.env.options.parameters.clone(),
             self.env.variables.clone(),
             self.env.input.clone(),
-            self.runner.numbers.clone(),
+            self.runner.performed.clone(),
         );
         let mut outcome = Err(Error::stale());
         self.block = Some(block.stand_in());
@@ -226,7 +233,7 @@ impl Session {
                 self.env.options.parameters,
                 self.env.variables,
                 self.env.input,
-                self.runner.numbers,
+                self.runner.performed,
             ) = given.clone();
             self.runner.begin_statement(Intake::default());
             outcome = match is_same {
@@ -307,7 +314,7 @@ impl Session {
         let Some(statements) = block.repeatable() else { return Ok(false) };
         self.block = Some(block.stand_in());
         for ran in statements {
-            self.runner.numbers.clone_from(&ran.numbers);
+            self.runner.performed.clone_from(&ran.performed);
             self.runner.begin_statement(Intake { files: 0, ..ran.intake });
             (self.env.options.parameters, self.env.variables, self.env.input) =
                 (ran.parameters.clone(), ran.variables.clone(), ran.input.clone());

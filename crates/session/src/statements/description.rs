@@ -11,6 +11,7 @@ use cortado_protocol::client_key;
 use cortado_sdk::{Error, Reply};
 use cortado_stream::Column;
 
+use super::effects::perform;
 use super::execute;
 use super::qualifying::qualify;
 use crate::answer::{Answer, Stage};
@@ -78,6 +79,9 @@ pub(crate) async fn describe_statement(run: &mut Run<'_>) -> Result<Description,
 }
 
 async fn describe(run: &mut Run<'_>) -> Result<Description, Error> {
+    let performed =
+        if run.cx.script.may_have_effects { Box::pin(perform(run, true)).await? } else { None };
+    let run = &mut run.with(StatementContext { performed: performed.as_ref(), ..run.cx });
     let (mut works, mut all) = (Vec::new(), Description::default());
     let is_open = run.cx.env.options.parameters.contains(&Parameter::Open);
     match run.cx.statement() {
@@ -89,7 +93,7 @@ async fn describe(run: &mut Run<'_>) -> Result<Description, Error> {
             all.columns = Stage::line_columns();
         }
         Some(Statement::CopyIn(insert, _)) => all.columns = copied_columns(run, insert).await?,
-        Some(Statement::Declare(_, query)) if is_open => works.push(work_of(query)),
+        Some(Statement::Declare { query, .. }) if is_open => works.push(work_of(query)),
         Some(Statement::CreateTable(new)) if is_open => works.push(work_of(&new.query)),
         Some(
             change @ (Statement::Insert(Insert { name, .. })
@@ -162,7 +166,7 @@ async fn describe_change(
 }
 
 /// The columns of a table or a stream, also if a `WITH` query has its name.
-async fn describe_named(run: &mut Run<'_>, name: &str) -> Result<Description, Error> {
+pub(super) async fn describe_named(run: &mut Run<'_>, name: &str) -> Result<Description, Error> {
     let all = work_of(&Query::generated(format!("FROM {}", quoted(name))));
     run.with(StatementContext { with: None, ..run.cx }).describe_work(&all).await
 }

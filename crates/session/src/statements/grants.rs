@@ -85,11 +85,21 @@ async fn relations_of(
     name: &str,
 ) -> Result<Vec<Relation>, Error> {
     Ok(vec![match on {
-        Granted::AllIn => {
+        Granted::AllIn | Granted::AllSequencesIn => {
             if name != "public" {
                 access.check_in(name, Privileges::USAGE)?;
             }
-            return run.txn.relations_in(name).await;
+            let mut all = Vec::new();
+            for relation in run.txn.relations_in(name).await? {
+                let is_sequence = match &relation {
+                    Relation::Object(object) => {
+                        run.txn.extras(object.id).await?.numbering.is_some()
+                    }
+                    _ => false,
+                };
+                all.extend((is_sequence == (on == Granted::AllSequencesIn)).then_some(relation));
+            }
+            return Ok(all);
         }
         Granted::Snapshots => {
             let listed =

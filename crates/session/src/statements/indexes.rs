@@ -84,7 +84,12 @@ pub(super) async fn rename_index(
     let Some((mut table, name)) = table_with(run, name, if_exists).await? else {
         return Ok(Answer::Unchanged);
     };
-    rename_constraint(run, &mut table, name, to).await?;
+    if !rename_constraint(run, &mut table, name, to).await? {
+        return Err(Error::coded(
+            SqlState::UNDEFINED_OBJECT,
+            format!("there is no index '{name}'"),
+        ));
+    }
     altered(run, table).await
 }
 
@@ -114,9 +119,10 @@ async fn table_with<'n>(
     };
     let all =
         run.txn.all_extras(|table| place(table).is_some() && access.finds(table.into())).await?;
-    let has_it = |(_, extras): &&(Object, Extras)| {
+    let has_it = |(table, extras): &&(Object, Extras)| {
+        let is_usual = || bare.strip_suffix("_pkey") == table.name.rsplit('.').next();
         extras.indexes.iter().any(|index| index.name == bare)
-            || extras.key_name.as_deref() == Some(bare)
+            || extras.key_name.as_deref().map_or_else(is_usual, |own| own == bare)
     };
     let found = all
         .iter()

@@ -35,6 +35,8 @@ pub(super) fn note_of(run: &Run<'_>, statement: &Statement) -> Option<Note> {
                 Statement::AlterTable { .. }
                     | Statement::Drop { .. }
                     | Statement::CreateIndex { .. }
+                    | Statement::AlterSequence { .. }
+                    | Statement::DropSequence { .. }
                     | Statement::Comment { .. }
             );
             names.retain(|name| !may_be_temporary || run.txn.temporary().named(name).is_none());

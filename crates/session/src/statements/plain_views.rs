@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use cortado_engine::sql::{
-    self, Catalog, HIDDEN, NamedQuery, Query, SqlError, SqlState, Unprepared,
+    self, Catalog, HIDDEN, NamedQuery, OnCommit, Query, SqlError, SqlState, TEMPORARY, Unprepared,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
-use crate::names::{check_lasting, hand_over, note_owner, nothing_to_drop, replaced, take_name};
+use crate::names::{
+    check_lasting, drop_temporary, hand_over, note_owner, nothing_to_drop, replaced, take_name,
+};
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
 use crate::rights::Rights;
@@ -20,6 +22,7 @@ use crate::{Answer, Kind, Run, Transaction};
 pub(super) async fn create_plain_view(
     run: &mut Run<'_>,
     name: &str,
+    is_temporary: bool,
     names: &[String],
     query: &Query,
 ) -> Result<Answer, Error> {
@@ -35,7 +38,14 @@ pub(super) async fn create_plain_view(
         prepared => prepared,
     };
     let (prepared, mut sources) = run.plan(prepare).await?;
-    check_lasting(&sources)?;
+    if is_temporary {
+        let own = sources.catalog.stored.keys().chain(sources.catalog.queries.keys());
+        for (key, bare) in own.filter_map(|key| Some((key, key.strip_prefix(TEMPORARY)?))) {
+            sources.full_names.insert(bare.to_owned(), key.clone());
+        }
+    } else {
+        check_lasting(&sources)?;
+    }
     sources.full_names.retain(|key, _| !sources.delegated.contains_key(key));
     run.cx.warn_all(prepared.plan.warnings());
     let own = columns_of(&prepared).into_iter().map(|(name, _)| name).enumerate();
@@ -52,7 +62,7 @@ pub(super) async fn create_plain_view(
         let message = format!("two columns are named '{}'; rename one with AS", columns[twice].1);
         return Err(Error::coded(SqlState::DUPLICATE_COLUMN, message));
     }
-    let (pins, old) = (pins_of(&sources), replaced(run.txn, name).await?);
+    let (pins, old) = (pins_of(&sources), replaced(run.txn, name).await?.filter(|_| !is_temporary));
     let (access, owner) = (
         run.txn.access().await?,
         old.as_ref().map_or_else(|| run.txn.me(), |old| old.owner.clone()),
@@ -84,9 +94,15 @@ pub(super) async fn create_plain_view(
     let (id, kind) = (run.txn.new_id().await?.job(), ObjectKind::View);
     let object =
         Object { id, name: name.to_owned(), owner, kind, exists: true, changed: 0, content };
-    if view.query.sources.values().any(|source| *source == object.full_name()) {
+    let full_name = if is_temporary { format!("{TEMPORARY}{name}") } else { object.full_name() };
+    if view.query.sources.values().any(|source| *source == full_name) {
         let message = format!("the view '{name}' would read itself");
         return Err(Error::coded(SqlState::INVALID_DEFINITION, message));
+    }
+    if is_temporary {
+        drop_temporary(run.txn, name).await?;
+        run.txn.catalog().await?.temporary.put(object, OnCommit::PreserveRows);
+        return Ok(Answer::Defined { kind: Kind::PlainView, name: name.to_owned() });
     }
     // Another admin may grant the view, and it then needs the rights of this one.
     let is_admins = access.is_admin()
@@ -110,9 +126,13 @@ pub(super) async fn drop_objects(
 ) -> Result<Answer, Error> {
     let (mut dropped, mut gone, mut linked) = (Vec::new(), Vec::new(), Dropped::default());
     // A repeated name must not reach the table that a temporary one has hidden.
-    let hiding = Vec::from_iter(names.iter().map(|name| run.txn.temporary().named(name).is_some()));
+    let hiding = Vec::from_iter(
+        names
+            .iter()
+            .map(|name| run.txn.temporary().named(name).is_some_and(|own| own.kind == kind)),
+    );
     for (name, is_temporary) in names.iter().zip(hiding) {
-        if kind == ObjectKind::Table && is_temporary {
+        if is_temporary {
             if let Some(id) = run.txn.temporary().named(name).map(|table| table.id) {
                 run.txn.drop_object(id, &mut linked).await?;
                 dropped.push(name.as_str());

@@ -40,6 +40,7 @@ const fn creates(statement: &Statement) -> bool {
     matches!(
         statement,
         Statement::CreateTable(_)
+            | Statement::CreateSequence { .. }
             | Statement::CreateQuery { .. }
             | Statement::CreateStream(_)
             | Statement::CreateView(_)

@@ -1,6 +1,9 @@
 //! `ALTER … SET SCHEMA` and `ALTER … OWNER TO`. The plain views that read a relation follow it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use cortado_engine::sql::{Destination, Privileges, Shown, SqlState};
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
@@ -12,7 +15,8 @@ use crate::names::{make_room, nothing_to_drop, take_name};
 use crate::plain_view::PlainView;
 use crate::relation::Relation;
 use crate::rights::{Access, Acl, Principal, Target};
-use crate::tables::{Table, definition_of};
+use crate::tables::extras::companion_name;
+use crate::tables::{Table, definition_of, table_of_companion};
 use crate::{Answer, Kind, Run, Transaction};
 
 pub(super) async fn relocate(
@@ -42,6 +46,9 @@ pub(super) async fn relocate(
             format!("'{name}' is a {}; write ALTER {}", target.kind, target.kind.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
+    if let Relation::Object(object) = &relation {
+        check_unowned(run, object, to).await?;
+    }
     let new = match to {
         Destination::Schema(schema) => set_schema(run, &access, &relation, schema).await?,
         Destination::Owner(owner) => give_away(run, &access, &relation, owner).await?,
@@ -51,6 +58,27 @@ pub(super) async fn relocate(
         Kind::Stream => Answer::Altered(name),
         _ => Answer::AlteredView(name),
     }))
+}
+
+/// Fails if a sequence would leave the table that owns it.
+async fn check_unowned(run: &mut Run<'_>, object: &Object, to: &Destination) -> Result<(), Error> {
+    let extras = run.txn.extras(object.id).await?;
+    let stays = matches!(to, Destination::Owner(owner) if *owner == object.owner);
+    for id in extras.referrers.iter().filter(|_| extras.numbering.is_some() && !stays) {
+        if run
+            .txn
+            .linked_table(*id)
+            .await?
+            .is_some_and(|table| table.extras.belongings().any(|own| own == object.id))
+        {
+            let message = format!(
+                "the sequence '{}' goes with the table that owns it; alter that table",
+                object.name
+            );
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the new name, unless nothing changes.
@@ -75,6 +103,10 @@ async fn set_schema(
                 let table =
                     Table { name: new.clone(), ..run.txn.table(object.id, &Keys::NONE).await? };
                 run.txn.catalog().await?.write(&table, &Keys::NONE);
+                for (_, id) in &table.extras.owned {
+                    let sequence = Relation::Object(run.txn.object(*id, &Keys::NONE).await?);
+                    Box::pin(set_schema(run, access, &sequence, schema)).await?;
+                }
             } else {
                 let view =
                     Object { name: new.clone(), ..run.txn.object(object.id, &Keys::NONE).await? };
@@ -121,7 +153,21 @@ async fn give_away(
     };
     if let Some(old) = old {
         let moved = Object { id: new, owner: owner.to_owned(), changed: 0, ..old.clone() };
+        let mut ids = BTreeMap::from([(old.id, new)]);
         replace(run, old, &moved).await?;
+        let extras = run.txn.extras(new).await?;
+        for id in extras.belongings() {
+            let (own, id) = (run.txn.object(id, &Keys::NONE).await?, run.txn.new_id().await?.job());
+            let name = table_of_companion(&own)
+                .map_or_else(|| own.name.clone(), |_| companion_name(new, id));
+            let moved = Object { id, name, owner: owner.to_owned(), changed: 0, ..own.clone() };
+            replace(run, &own, &moved).await?;
+            if rights.acl((&own).into()).is_some() {
+                *rights.acl_mut((&moved).into()) = rights.take((&own).into());
+            }
+            ids.insert(own.id, id);
+        }
+        relink(run, &ids).await?;
         if access.rights.schema_of(&old.name).is_none() {
             warn_of_joins(run, access, old, &moved.full_name()).await?;
         }
@@ -144,13 +190,6 @@ async fn give_away(
 async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Error> {
     if old.kind == ObjectKind::Table {
         let table = run.txn.table(old.id, &Keys::All).await?;
-        if table.extras.are_binding() {
-            let message = format!(
-                "the table '{}' has unique constraints, foreign keys or identities, or is referenced; drop these, give it away, and add them again, all in one transaction",
-                table.name
-            );
-            return Err(Error::coded(SqlState::UNSUPPORTED, message));
-        }
         let (mut step, counters) = (table.copy(false), table.content.counters);
         let mut copy =
             Table { id: new.id, owner: new.owner.clone(), content: Content::default(), ..table };
@@ -169,6 +208,29 @@ async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Er
         run.txn.catalog().await?.put(Object { content, ..new.clone() });
     }
     follow(run.txn, old, new).await
+}
+
+/// Tells some copies, and the tables that they are linked with, the new ids.
+async fn relink(run: &mut Run<'_>, ids: &BTreeMap<JobId, JobId>) -> Result<(), Error> {
+    let mut linked = BTreeSet::new();
+    for new in ids.values() {
+        linked.extend(
+            run.txn
+                .extras(*new)
+                .await?
+                .linked()
+                .chain([*new])
+                .map(|id| *ids.get(&id).unwrap_or(&id)),
+        );
+    }
+    for id in linked {
+        if run.txn.extras(id).await?.are_binding() {
+            let mut table = run.txn.table(id, &Keys::NONE).await?;
+            table.extras.follow(ids);
+            run.txn.catalog().await?.write(&table, &Keys::NONE);
+        }
+    }
+    Ok(())
 }
 
 /// Names the materialized views that join a table, since their queries do not follow it.
@@ -199,6 +261,9 @@ async fn warn_of_joins(
 
 /// Checks that nothing of its owner, or of its schema, has the name of an object.
 async fn claim(run: &mut Run<'_>, new: &Object) -> Result<(), Error> {
+    if table_of_companion(new).is_some() {
+        return Ok(());
+    }
     let (outer, name) = (run.txn.inspect().await?, new.full_name());
     make_room(run, new.kind, &name, false, false).await?;
     take_name(run.txn, &name).await?;

@@ -17,7 +17,7 @@ pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
     let mut rows = Vec::new();
     run.txn.catalog().await?.read_names();
     let mut all = run.txn.all(ObjectKind::Table).await?;
-    let temporary = run.txn.temporary().objects();
+    let temporary = run.txn.temporary().listed().filter(|own| own.kind == ObjectKind::Table);
     all.extend(BTreeSet::from_iter(
         temporary.map(|table| (format!("{TEMPORARY}{}", table.name), table.id)),
     ));
@@ -28,6 +28,7 @@ pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
                 rows.push(vec![Some(name), None, None, None, None, None]);
                 continue;
             }
+            Ok(table) if table.extras.numbering.is_some() => continue,
             table => table?,
         };
         let counts = [

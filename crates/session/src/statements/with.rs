@@ -12,6 +12,7 @@ use cortado_engine::sql::{CHANGED_BY, SqlState, With, WithPart};
 use cortado_protocol::catalog::Keys;
 use cortado_sdk::{Error, Reply};
 
+use super::tables::update::check_matched_once;
 use crate::names::target_table;
 use crate::tables::Table;
 use crate::with_scope::{EarlierParts, WithScope};
@@ -26,11 +27,16 @@ pub(super) async fn run_with(
     execute: Execute,
 ) -> Result<Answer, Error> {
     check_atomic(run, with).await?;
-    let mut earlier = EarlierParts::default();
+    let (mut earlier, mut merged) = (EarlierParts::default(), 0);
+    if let Some(matches) = &with.matches {
+        let scope = WithScope { part: &with.main, earlier: &earlier, changed: None };
+        let cx = StatementContext { with: Some(&scope), depth: Depth::AllRows, ..run.cx };
+        check_matched_once(&mut run.with(cx), matches).await?;
+    }
     for (name, part) in &with.changes {
         let (table, changed) = (table_of(run, part).await?, OnceLock::new());
         let scope = WithScope { part, earlier: &earlier, changed: Some(&changed) };
-        run_part(run, &scope, execute).await?;
+        merged += rows_in(&run_part(run, &scope, execute).await?);
         if let Some(table) = table {
             earlier.originals.entry(table.id).or_insert(table);
         }
@@ -38,7 +44,21 @@ pub(super) async fn run_with(
             earlier.changed.insert(format!("{CHANGED_BY}{name}"), rows);
         }
     }
-    run_part(run, &WithScope { part: &with.main, earlier: &earlier, changed: None }, execute).await
+    let scope = WithScope { part: &with.main, earlier: &earlier, changed: None };
+    let answer = run_part(run, &scope, execute).await?;
+    Ok(match with.main.statement.target().filter(|_| with.is_merge) {
+        Some(table) => Answer::Updated { table: table.to_owned(), rows: merged + rows_in(&answer) },
+        None => answer,
+    })
+}
+
+const fn rows_in(answer: &Answer) -> u64 {
+    match answer {
+        Answer::Inserted { rows, .. }
+        | Answer::Updated { rows, .. }
+        | Answer::Deleted { rows, .. } => *rows,
+        _ => 0,
+    }
 }
 
 async fn run_part(
@@ -79,6 +99,11 @@ async fn check_atomic(run: &mut Run<'_>, with: &With) -> Result<(), Error> {
             Some(Kind::View) => {
                 return refused(&format!(
                     "'{name}' is a materialized view; change it in a statement without WITH"
+                ));
+            }
+            Some(Kind::Stream) if with.is_merge => {
+                return refused(&format!(
+                    "'{name}' is a stream; write INSERT … ON CONFLICT (id) DO UPDATE"
                 ));
             }
             Some(Kind::Stream) => {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use cortado_engine::sql::StoredColumn;
 use cortado_protocol::catalog::NameId;
 
-use super::inventory::{Entry, Inventory, Shape, Viewer};
+use super::inventory::{Entry, Inventory, Shape};
 use super::layout::Layout;
 use super::sheet::Packed;
 use crate::lock::lock;
@@ -22,12 +22,8 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    pub(crate) fn new(viewer: Viewer, entries: BTreeMap<NameId, Entry>) -> Self {
-        Self {
-            inventory: Arc::new(Inventory::new(viewer, &entries)),
-            entries,
-            packed: Mutex::default(),
-        }
+    pub(crate) fn new(inventory: Inventory, entries: BTreeMap<NameId, Entry>) -> Self {
+        Self { inventory: Arc::new(inventory), entries, packed: Mutex::default() }
     }
 
     pub(crate) fn packed(&self, layout: &Layout) -> Option<Packed> {

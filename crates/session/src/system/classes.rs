@@ -2,18 +2,23 @@
 
 use std::collections::BTreeMap;
 
+use cortado_engine::sql::Generated;
+use cortado_protocol::catalog::NameId;
+
 use super::inventory::{Entry, Inventory, Relation};
-use super::oids::{BTREE, DATABASE, HEAP, STREAM, Schema};
+use super::oids::{BTREE, DATABASE, HEAP, STREAM, Schema, default_oid};
 use super::sheet::{Sheet, yes_or_no};
 use crate::kind::Kind;
 
-/// The oids of two system tables.
+/// The oids of three system tables.
+const PG_ATTRDEF: i64 = 2_604;
 const PG_CLASS: i64 = 1_259;
 const PG_REWRITE: i64 = 2_618;
 
 pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
     for Relation { oid, entry, keys, .. } in &all.relations {
         let (kind, method, identity) = match entry.kind {
+            _ if entry.is_sequence() => ('S', 0, 'n'),
             Kind::PlainView => ('v', 0, 'n'),
             Kind::View => ('m', HEAP, 'd'),
             Kind::Stream => ('r', STREAM, 'd'),
@@ -27,6 +32,8 @@ pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
             .set("relnatts", entry.shape.columns.len())
             .set("relhastriggers", has_triggers(entry))
             .set("relchecks", entry.shape.checks.len())
+            .set_some("relacl", entry.holders.acl(&entry.owner, entry.privileges()))
+            .set("relhasrules", entry.kind == Kind::PlainView && !entry.schema.is_system())
             .set("relhasindex", !keys.is_empty())
             .set("relreplident", identity);
         for key in keys {
@@ -43,7 +50,8 @@ pub(super) fn pg_class(all: &Inventory, sheet: &mut Sheet) {
 
 /// PostgreSQL keeps foreign keys by triggers, so psql looks for them only in such tables.
 fn has_triggers(entry: &Entry) -> bool {
-    !entry.shape.extras.foreign_keys.is_empty() || !entry.shape.extras.referrers.is_empty()
+    let extras = &entry.shape.extras;
+    !(entry.is_sequence() || extras.foreign_keys.is_empty() && extras.referrers.is_empty())
 }
 
 /// Begins a row with what an index shares with its table.
@@ -93,8 +101,34 @@ pub(super) fn pg_description(all: &Inventory, sheet: &mut Sheet) {
     }
 }
 
-/// What each plain view reads. Its rule has the oid of the view.
+/// Which column owns a sequence, which default takes its numbers, and what each plain view reads. Its rule has the oid of the view.
 pub(super) fn pg_depend(all: &Inventory, sheet: &mut Sheet) {
+    let mut depend = |[class, oid]: [i64; 2], on: i64, column: usize, kind: char| {
+        sheet
+            .row()
+            .set("classid", class)
+            .set("objid", oid)
+            .set("refclassid", PG_CLASS)
+            .set("refobjid", on)
+            .set("refobjsubid", column)
+            .set("deptype", kind);
+    };
+    for Relation { oid, entry, .. } in &all.relations {
+        let (extras, sequence) = (&entry.shape.extras, |id| all.by_id(NameId::of(id)));
+        for (column, own) in
+            extras.owned.iter().filter_map(|(column, id)| Some((*column, sequence(*id)?)))
+        {
+            let is_identity =
+                extras.identity(column).is_some_and(|own| own.generated != Generated::Serial);
+            depend([PG_CLASS, own.oid], *oid, column + 1, if is_identity { 'i' } else { 'a' });
+        }
+        for identity in extras.identities.iter().filter(|own| own.generated == Generated::Serial) {
+            let default = [PG_ATTRDEF, default_oid(*oid, identity.column + 1)];
+            sequence(identity.sequence)
+                .into_iter()
+                .for_each(|own| depend(default, own.oid, 0, 'n'));
+        }
+    }
     let objects = all.of_kinds(&[Kind::Table, Kind::PlainView]);
     let named = BTreeMap::from_iter(objects.map(|relation| (relation.entry.full_name(), relation)));
     for view in all.of_kinds(&[Kind::PlainView]).filter(|view| !view.entry.schema.is_system()) {
@@ -104,13 +138,7 @@ pub(super) fn pg_depend(all: &Inventory, sheet: &mut Sheet) {
             .filter_map(|name| named.get(name).copied())
             .chain(ids.iter().filter_map(|id| all.by_id(*id)));
         for (source, kind) in sources.map(|source| (source, 'n')).chain([(view, 'i')]) {
-            sheet
-                .row()
-                .set("classid", PG_REWRITE)
-                .set("objid", view.oid)
-                .set("refclassid", PG_CLASS)
-                .set("refobjid", source.oid)
-                .set("deptype", kind);
+            depend([PG_REWRITE, view.oid], source.oid, 0, kind);
         }
     }
 }
@@ -151,7 +179,7 @@ pub(super) fn table_row<'s>(entry: &Entry, sheet: &'s mut Sheet) -> &'s mut Shee
 
 /// PostgreSQL leaves materialized views out. Here they are the meters, which the query builders of dashboards must find.
 pub(super) fn tables(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { entry, .. } in &all.relations {
+    for Relation { entry, .. } in all.with_rows() {
         let kind = match entry.kind {
             Kind::PlainView => "VIEW",
             Kind::View => "MATERIALIZED VIEW",

@@ -3,22 +3,26 @@
 use cortado_engine::Type;
 use cortado_engine::postgres::{oid_of, row_of};
 use cortado_engine::sql::{Declared, Generated, StoredColumn};
+use cortado_protocol::catalog::NameId;
 
 use super::classes::table_row;
 use super::constants::Storage;
 use super::inventory::{Entry, Inventory, Relation};
-use super::oids::{DATABASE, Oids, Schema};
+use super::oids::{DATABASE, Schema, default_oid};
 use super::sheet::{Sheet, yes_or_no};
 
-/// The oid and the names of a text with a length.
-const VARCHAR: (u32, &str, &str) = (1_043, "varchar", "character varying");
 /// What a type's modifier has more than its size.
 const MODIFIER_BASE: i64 = 4;
 
-/// The declared length of a text.
-fn length(column: &StoredColumn) -> Option<i64> {
-    match (column.ty, column.declared) {
-        (Type::Text, Some(Declared::Length(length))) => Some(length.into()),
+/// The declared length of a text, and the oid and the names of its type.
+fn length(column: &StoredColumn) -> Option<(i64, (u32, &'static str, &'static str))> {
+    match (column.ty, column.declared?) {
+        (Type::Text, Declared::Length(length)) => {
+            Some((length.into(), (1_043, "varchar", "character varying")))
+        }
+        (Type::Text, Declared::Padded(length)) => {
+            Some((length.into(), (1_042, "bpchar", "character")))
+        }
         _ => None,
     }
 }
@@ -36,7 +40,7 @@ pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
         for (number, column) in (1..).zip(&entry.shape.columns) {
             attribute_row(*oid, number, column, sheet)
                 .set("attnotnull", column.constraints.not_null)
-                .set("atthasdef", default_of(entry, number - 1).is_some())
+                .set("atthasdef", default_of(all, entry, number - 1).is_some())
                 .set(
                     "attidentity",
                     identity_of(entry, number - 1).map_or("", |(letter, _)| letter),
@@ -56,18 +60,16 @@ pub(super) fn pg_attribute(all: &Inventory, sheet: &mut Sheet) {
     }
 }
 
-/// Tools tell a `serial` by the default that it has in PostgreSQL.
-fn default_of(table: &Entry, at: usize) -> Option<String> {
-    let column = &table.shape.columns[at];
-    let serial =
-        table.shape.extras.identity(at).filter(|own| own.numbering.generated == Generated::Serial);
-    let next = serial.map(|_| format!("nextval('{}_{}_seq'::regclass)", table.name, column.name));
-    next.or_else(|| column.constraints.default.clone())
+fn default_of(all: &Inventory, table: &Entry, at: usize) -> Option<String> {
+    let serial = table.shape.extras.identity(at).filter(|own| own.generated == Generated::Serial);
+    let sequence = serial.and_then(|own| all.by_id(NameId::of(own.sequence)));
+    let next = sequence.map(|own| format!("nextval('{}'::regclass)", all.shown(own)));
+    next.or_else(|| table.shape.columns[at].constraints.default.clone())
 }
 
 /// When an identity column is generated: as a letter, and in words.
 fn identity_of(table: &Entry, at: usize) -> Option<(&'static str, &'static str)> {
-    match table.shape.extras.identity(at)?.numbering.generated {
+    match table.shape.extras.identity(at)?.generated {
         Generated::Serial => None,
         Generated::ByDefault => Some(("d", "BY DEFAULT")),
         Generated::Always => Some(("a", "ALWAYS")),
@@ -82,12 +84,14 @@ fn attribute_row<'s>(
 ) -> &'s mut Sheet {
     let is_array = column.ty.element().is_some();
     let storage = Storage::of(row_of(column.ty), is_array);
-    let size = length(column).or(digits(column).map(|(all, scale)| all << 16 | scale));
+    let size = length(column)
+        .map(|(length, _)| length)
+        .or(digits(column).map(|(all, scale)| all << 16 | scale));
     sheet
         .row()
         .set("attrelid", relation)
         .set("attname", &column.name)
-        .set("atttypid", length(column).map_or(oid_of(column.ty), |_| VARCHAR.0))
+        .set("atttypid", length(column).map_or(oid_of(column.ty), |(_, (oid, ..))| oid))
         .set_all(&["attstattarget", "attcacheoff"], -1)
         .set("attlen", storage.len)
         .set("attnum", number)
@@ -101,13 +105,12 @@ fn attribute_row<'s>(
 }
 
 pub(super) fn pg_attrdef(all: &Inventory, sheet: &mut Sheet) {
-    let mut oids = Oids::default();
     for Relation { oid, entry, .. } in &all.relations {
         for number in 1..=entry.shape.columns.len() {
-            let Some(default) = default_of(entry, number - 1) else { continue };
+            let Some(default) = default_of(all, entry, number - 1) else { continue };
             sheet
                 .row()
-                .set("oid", oids.of(&format!("default {oid} {number}")))
+                .set("oid", default_oid(*oid, number))
                 .set("adrelid", oid)
                 .set("adnum", number)
                 .set("adbin", default);
@@ -116,14 +119,14 @@ pub(super) fn pg_attrdef(all: &Inventory, sheet: &mut Sheet) {
 }
 
 pub(super) fn columns(all: &Inventory, sheet: &mut Sheet) {
-    for Relation { entry, .. } in &all.relations {
+    for Relation { entry, .. } in all.with_rows() {
         for (number, column) in
             (1..).zip(&entry.shape.columns).filter(|(_, column)| !column.is_dropped())
         {
             table_row(entry, sheet)
                 .set("column_name", &column.name)
                 .set_all(&["ordinal_position", "dtd_identifier"], number)
-                .set_some("column_default", default_of(entry, number - 1))
+                .set_some("column_default", default_of(all, entry, number - 1))
                 .set("is_nullable", yes_or_no(!column.constraints.not_null))
                 .set_all(&["is_self_referencing", "identity_cycle"], "NO")
                 .set("is_identity", yes_or_no(identity_of(entry, number - 1).is_some()))
@@ -149,9 +152,9 @@ fn set_type(column: &StoredColumn, sheet: &mut Sheet) {
         (Type::Array(_), _) => {
             sheet.set("data_type", "ARRAY").set("udt_name", format!("_{}", row.name))
         }
-        (_, Some(length)) => sheet
-            .set("data_type", VARCHAR.2)
-            .set("udt_name", VARCHAR.1)
+        (_, Some((length, (_, name, sql_name)))) => sheet
+            .set("data_type", sql_name)
+            .set("udt_name", name)
             .set("character_maximum_length", length)
             .set("character_octet_length", 4 * length),
         (Type::Int, _) => sheet

@@ -6,6 +6,7 @@ use cortado_engine::sql::Variables;
 
 use super::oids::{BTREE, DATABASE, DEFAULT_COLLATION, HEAP, STREAM, SYSTEM, Schema, TABLESPACE};
 use super::sheet::Sheet;
+use crate::context::{Cursor, Environment};
 
 /// PostgreSQL's number for this encoding.
 const UTF8: i64 = 6;
@@ -120,7 +121,7 @@ pub(super) fn pg_tablespace(sheet: &mut Sheet) {
     sheet.row().set("oid", TABLESPACE).set("spcname", "pg_default").set("spcowner", SYSTEM.0);
 }
 
-pub(super) fn pg_settings(variables: &Variables, sheet: &mut Sheet) {
+pub(super) fn pg_settings(Environment { variables, .. }: &Environment, sheet: &mut Sheet) {
     for (name, value) in variables.all() {
         sheet
             .row()
@@ -128,5 +129,16 @@ pub(super) fn pg_settings(variables: &Variables, sheet: &mut Sheet) {
             .set("setting", value)
             .set("boot_val", Variables::default().get(name))
             .set("pending_restart", false);
+    }
+}
+
+pub(super) fn pg_cursors(Environment { cursors, .. }: &Environment, sheet: &mut Sheet) {
+    for Cursor { name, script, is_held } in cursors {
+        sheet
+            .row()
+            .set("name", name)
+            .set("statement", script.text())
+            .set("is_holdable", is_held)
+            .set_all(&["is_binary", "is_scrollable"], false);
     }
 }

@@ -1,32 +1,35 @@
 //! Which function writes the rows of which system relation.
 
-use cortado_engine::sql::Variables;
-
 use super::inventory::Inventory;
 use super::layout::Layout;
 use super::sheet::Sheet;
-use super::{classes, columns, constants, keys, owners};
+use super::{classes, columns, constants, keys, owners, sequences};
+use crate::context::Environment;
 
 /// What the rows of a relation depend on.
 #[derive(Clone, Copy)]
 pub(crate) enum Contents {
     Empty,
     Constant(fn(&mut Sheet)),
-    OfVariables(fn(&Variables, &mut Sheet)),
+    OfSession(fn(&Environment, &mut Sheet)),
     OfInventory(fn(&Inventory, &mut Sheet)),
     /// The inventory needs the types of plain views.
     OfTypes(fn(&Inventory, &mut Sheet)),
 }
 
 pub(crate) fn contents_of(layout: &Layout) -> Contents {
-    use Contents::{Constant, Empty, OfInventory, OfTypes, OfVariables};
+    use Contents::{Constant, Empty, OfInventory, OfSession, OfTypes};
     match layout.name {
         "pg_am" => Constant(constants::pg_am),
         "pg_collation" => Constant(constants::pg_collation),
         "pg_database" => Constant(constants::pg_database),
         "pg_tablespace" => Constant(constants::pg_tablespace),
         "pg_type" => Constant(constants::pg_type),
-        "pg_settings" => OfVariables(constants::pg_settings),
+        "pg_settings" => OfSession(constants::pg_settings),
+        "pg_cursors" => OfSession(constants::pg_cursors),
+        "pg_sequence" => OfInventory(sequences::pg_sequence),
+        "pg_sequences" => OfInventory(sequences::pg_sequences),
+        "sequences" => OfInventory(sequences::sequences),
         "pg_namespace" => OfInventory(owners::pg_namespace),
         "schemata" => OfInventory(owners::schemata),
         "pg_roles" => OfInventory(owners::pg_roles),

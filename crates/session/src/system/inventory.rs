@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_engine::sql::{Check, IndexKind, StoredColumn, identifier, key_of};
+use cortado_engine::sql::{
+    Check, EVERYONE, IndexKind, Privileges, StoredColumn, identifier, key_of,
+};
 use cortado_engine::{CatalogObject, ObjectKind};
 use cortado_protocol::catalog::NameId;
 
+use super::holders::Holders;
 use super::layout::{LAYOUTS, Layout};
 use super::oids::{FIRST_VIEW, Oids, SYSTEM, Schema};
 use crate::kind::Kind;
@@ -27,6 +30,8 @@ pub(crate) struct Shape {
     pub(crate) query: Option<String>,
     /// Those of a table.
     pub(crate) bytes: Option<u64>,
+    /// The last number that a sequence has given.
+    pub(crate) last_value: Option<i64>,
 }
 
 /// A table, a stream or a view.
@@ -38,6 +43,7 @@ pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) owner: String,
     pub(crate) shape: Arc<Shape>,
+    pub(crate) holders: Holders,
 }
 
 #[derive(Clone)]
@@ -79,6 +85,8 @@ pub(crate) struct Inventory {
     pub(crate) relations: Vec<Relation>,
     /// The place of each there.
     places: BTreeMap<NameId, usize>,
+    /// The oids of the relations that a name without a schema does not reach.
+    beyond: BTreeSet<i64>,
 }
 
 /// A caller, and the schemas and roles that it sees.
@@ -88,6 +96,9 @@ pub(crate) struct Viewer {
     pub(super) is_admin: bool,
     /// With their owners.
     pub(super) schemas: BTreeMap<String, String>,
+    pub(super) schema_holders: BTreeMap<String, Holders>,
+    /// Whether it is `pg_dump`.
+    is_dump: bool,
     /// With their members.
     pub(super) roles: BTreeMap<String, BTreeSet<String>>,
     /// The schemas in which it finds names, unless that is `public` alone.
@@ -95,9 +106,14 @@ pub(crate) struct Viewer {
 }
 
 impl Viewer {
-    pub(crate) fn new(access: &Access, path: Option<Vec<String>>) -> Self {
+    pub(crate) fn new(access: &Access, path: Option<Vec<String>>, is_dump: bool) -> Self {
         let schemas =
             access.rights.schemas.iter().filter(|(_, acl)| !access.privileges_in(acl).is_empty());
+        let holders = |acl| {
+            Holders::new(access, access.privileges_in(acl), Some(acl), access.owns_schema(acl))
+        };
+        let schema_holders =
+            schemas.clone().map(|(name, acl)| (name.clone(), holders(acl))).collect();
         let schemas = schemas
             .map(|(name, acl)| (name.clone(), acl.owner.clone().unwrap_or_default()))
             .collect();
@@ -108,7 +124,32 @@ impl Viewer {
                 (role.clone(), members.iter().filter(is_known).cloned().collect())
             })
             .collect();
-        Self { me: access.name().to_owned(), is_admin: access.is_admin(), schemas, roles, path }
+        Self {
+            me: access.name().to_owned(),
+            is_admin: access.is_admin(),
+            schemas,
+            schema_holders,
+            is_dump,
+            roles,
+            path,
+        }
+    }
+
+    /// Each name that has privileges, also as a member of a role, with a list of them. The owner has `all`.
+    fn holders(&self, holders: &Holders, owner: &str, all: Privileges) -> Vec<(String, String)> {
+        let grants = holders.grants.iter().map(|(name, has)| (&**name, *has));
+        let (mut open, mut found) = (
+            Vec::from_iter(grants.chain([(owner, all), (&self.me, holders.own)])),
+            BTreeSet::new(),
+        );
+        while let Some((name, has)) = open.pop() {
+            if found.insert((name.to_owned(), has.to_string())) {
+                open.extend(
+                    self.roles.get(name).into_iter().flatten().map(|member| (&**member, has)),
+                );
+            }
+        }
+        found.into_iter().collect()
     }
 }
 
@@ -120,6 +161,10 @@ impl Inventory {
         let mut names = BTreeSet::from_iter(
             entries.values().map(|entry| (entry.schema.clone(), entry.name.clone())),
         );
+        let named_keys = entries
+            .values()
+            .filter_map(|entry| Some((entry.schema.clone(), entry.shape.extras.key_name.clone()?)));
+        names.extend(named_keys);
         let places = entries.keys().copied().zip(relations.len()..).collect();
         for (NameId { stream, view }, entry) in entries {
             let oid = oids.of(&format!("{stream} {}", serde_json::json!(view)));
@@ -167,7 +212,8 @@ impl Inventory {
         );
         let roles = owners.into_iter().map(|name| (name.clone(), oids.of(&format!("role {name}"))));
         let roles = roles.chain([(SYSTEM.1.to_owned(), SYSTEM.0)]).collect();
-        Self { viewer, roles, relations, places }
+        let all = Self { viewer, roles, relations, places, beyond: BTreeSet::new() };
+        Self { beyond: all.beyond_path(), ..all }
     }
 
     /// That of temporary tables exists only with them.
@@ -182,7 +228,6 @@ impl Inventory {
         self.viewer.schemas.get(schema.name()).map_or(SYSTEM.1, String::as_str)
     }
 
-    /// The oids of the relations that a name without a schema does not reach.
     fn beyond_path(&self) -> BTreeSet<i64> {
         let public = ["public".to_owned()];
         let path = self.viewer.path.as_deref().unwrap_or(&public);
@@ -198,11 +243,27 @@ impl Inventory {
     }
 
     pub(super) fn of_kinds(&self, kinds: &[Kind]) -> impl Iterator<Item = &Relation> {
-        self.relations.iter().filter(|relation| kinds.contains(&relation.entry.kind))
+        self.relations
+            .iter()
+            .filter(|Relation { entry, .. }| kinds.contains(&entry.kind) && !entry.is_sequence())
     }
 
     pub(super) fn by_id(&self, id: NameId) -> Option<&Relation> {
         self.relations.get(*self.places.get(&id)?)
+    }
+
+    /// All but the sequences.
+    pub(super) fn with_rows(&self) -> impl Iterator<Item = &Relation> {
+        self.relations.iter().filter(|relation| !relation.entry.is_sequence())
+    }
+
+    /// The name of a relation as SQL, with its schema if it needs that.
+    pub(super) fn shown(&self, relation: &Relation) -> String {
+        if self.beyond.contains(&relation.oid) {
+            relation.entry.qualified()
+        } else {
+            identifier(&relation.entry.name)
+        }
     }
 
     /// The indexes, with their tables.
@@ -232,18 +293,29 @@ impl Inventory {
 
     /// What functions know about each oid.
     pub(crate) fn objects(&self) -> BTreeMap<i64, CatalogObject> {
-        let (mut all, beyond) = (BTreeMap::new(), self.beyond_path());
+        let (mut all, beyond) = (BTreeMap::new(), &self.beyond);
         let object = |kind, schema: &str, name: &str, definition| CatalogObject {
             kind,
             name: name.to_owned(),
             schema: schema.to_owned(),
             definition,
-            bytes: None,
-            needs_schema: false,
-            comments: Vec::new(),
+            ..CatalogObject::default()
         };
         for schema in self.schemas() {
-            all.insert(schema.oid(), object(ObjectKind::Schema, "", schema.name(), String::new()));
+            let open = if schema.is_system() { Privileges::USAGE } else { Privileges::OF_SCHEMAS };
+            let holders = match self.viewer.schema_holders.get(schema.name()) {
+                Some(own) => {
+                    self.viewer.holders(own, self.owner_of(&schema), Privileges::OF_SCHEMAS)
+                }
+                None => vec![(EVERYONE.to_owned(), open.to_string())],
+            };
+            all.insert(
+                schema.oid(),
+                CatalogObject {
+                    holders,
+                    ..object(ObjectKind::Schema, "", schema.name(), String::new())
+                },
+            );
         }
         for (name, oid) in &self.roles {
             all.insert(*oid, object(ObjectKind::Role, "", name, String::new()));
@@ -254,12 +326,10 @@ impl Inventory {
         }
         for Reference { oid, table, key, parent } in self.references() {
             let Some(parent) = parent else { continue };
-            let name = if beyond.contains(&parent.oid) {
-                parent.entry.qualified()
-            } else {
-                identifier(&parent.entry.name)
-            };
-            let text = key.clause(&name, [&table.entry.shape.columns, &parent.entry.shape.columns]);
+            let text = key.clause(
+                &self.shown(parent),
+                [&table.entry.shape.columns, &parent.entry.shape.columns],
+            );
             all.insert(
                 oid,
                 object(ObjectKind::Constraint, table.entry.schema.name(), &key.name, text),
@@ -270,9 +340,26 @@ impl Inventory {
             let own = object(ObjectKind::Relation, schema, &entry.name, query.unwrap_or_default());
             let (needs_schema, comments) =
                 (beyond.contains(oid), entry.shape.extras.comments.clone().into_iter().collect());
+            let owned = entry.shape.extras.owned.iter().filter_map(|(column, id)| {
+                Some((
+                    entry.shape.columns[*column].name.clone(),
+                    self.by_id(NameId::of(*id))?.entry.qualified(),
+                ))
+            });
+            let (sequences, holders) = (
+                owned.collect(),
+                self.viewer.holders(&entry.holders, &entry.owner, entry.privileges()),
+            );
             all.insert(
                 *oid,
-                CatalogObject { bytes: entry.shape.bytes, needs_schema, comments, ..own },
+                CatalogObject {
+                    bytes: entry.shape.bytes,
+                    needs_schema,
+                    comments,
+                    sequences,
+                    holders,
+                    ..own
+                },
             );
             for key @ Key { index, .. } in keys {
                 let own =
@@ -302,6 +389,7 @@ impl Relation {
             name: layout.name.to_owned(),
             owner: SYSTEM.1.to_owned(),
             shape: Arc::new(Shape { columns: layout.columns.clone(), ..Shape::default() }),
+            holders: Holders { own: Privileges::SELECT, ..Holders::default() },
         };
         Self {
             oid: layout.oid,
@@ -316,15 +404,24 @@ impl Relation {
 impl Entry {
     /// Its name behind its schema, as SQL.
     fn qualified(&self) -> String {
-        format!("{}.{}", self.schema.name(), identifier(&self.name))
+        format!("{}.{}", identifier(self.schema.name()), identifier(&self.name))
     }
 
     /// The name by which plain views know it, if it is a table or a plain view.
-    pub(super) fn full_name(&self) -> String {
+    pub(crate) fn full_name(&self) -> String {
         match &self.schema {
             Schema::Public if !self.name.contains(':') => format!("{}:{}", self.owner, self.name),
             schema => schema.qualify(&self.name),
         }
+    }
+
+    pub(super) fn is_sequence(&self) -> bool {
+        self.shape.extras.numbering.is_some()
+    }
+
+    /// All that there are on it.
+    pub(super) fn privileges(&self) -> Privileges {
+        if self.is_sequence() { Privileges::OF_SEQUENCES } else { Privileges::OF_RELATIONS }
     }
 
     /// Whether statements change its rows.

@@ -26,7 +26,7 @@ pub(crate) struct Layout {
     pub(super) oid: i64,
     pub(super) schema: Schema,
     pub(super) name: &'static str,
-    pub(super) columns: Vec<StoredColumn>,
+    pub(crate) columns: Vec<StoredColumn>,
 }
 
 impl Layout {
@@ -38,6 +38,17 @@ impl Layout {
 
     pub(super) fn of_changes() -> &'static Self {
         &LAYOUTS[0]
+    }
+
+    /// The row that a query reads of a sequence.
+    pub(crate) fn of_sequences() -> &'static Self {
+        static ROW: LazyLock<Option<Layout>> = LazyLock::new(|| {
+            Layout::parse(
+                Schema::Catalog,
+                "sequence 0 last_value:int! log_cnt:int! is_called:bool!",
+            )
+        });
+        ROW.as_ref().expect("the text is part of the program")
     }
 
     /// Whether it is `cortado_changes`, whose rows are stored.

@@ -64,6 +64,11 @@ impl Schema {
     }
 }
 
+/// The oid of a column's default. A default is known by its table, so equal ones do no harm.
+pub(super) fn default_oid(table: i64, column: usize) -> i64 {
+    Oids::default().of(&format!("default {table} {column}"))
+}
+
 /// Gives out oids. An oid is a hash, so all sessions agree on it without storing it.
 #[derive(Default)]
 pub(super) struct Oids(BTreeSet<i64>);

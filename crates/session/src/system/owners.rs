@@ -1,5 +1,7 @@
 //! The relations that list schemas and roles.
 
+use cortado_engine::sql::Privileges;
+
 use super::inventory::Inventory;
 use super::oids::{DATABASE, SYSTEM};
 use super::sheet::Sheet;
@@ -9,10 +11,15 @@ const PASSWORD: &str = "********";
 
 pub(super) fn pg_namespace(all: &Inventory, sheet: &mut Sheet) {
     for schema in all.schemas() {
+        let holders = all.viewer.schema_holders.get(schema.name());
         sheet
             .row()
             .set("oid", schema.oid())
             .set("nspname", schema.name())
+            .set_some(
+                "nspacl",
+                holders.and_then(|own| own.acl(all.owner_of(&schema), Privileges::OF_SCHEMAS)),
+            )
             .set_some("nspowner", all.roles.get(all.owner_of(&schema)));
     }
 }

@@ -1,7 +1,7 @@
 //! What a table has beside its columns and its checks. Columns are named by their places, which never change.
 //!
-//! A unique index and the counter of an identity are *companions*: hidden tables of the same owner. An index has the
-//! keys of its table's rows as its primary key, so it is searched, merged and checked for conflicts like any table.
+//! A unique index is a *companion*: a hidden table of the same owner. It has the keys of its table's rows as its primary key,
+//! so it is searched, merged and checked for conflicts like any table. A sequence is a table without rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,9 +23,13 @@ pub struct Extras {
     pub(crate) key_name: Option<String>,
     pub(crate) indexes: Vec<Index>,
     pub(crate) foreign_keys: Vec<ForeignKey>,
-    /// The tables whose foreign keys reference this one.
+    /// The tables whose foreign keys reference this one, or whose columns use or own this sequence.
     pub(crate) referrers: BTreeSet<JobId>,
     pub(crate) identities: Vec<Identity>,
+    /// The sequences that go when one of its columns goes.
+    pub(crate) owned: Vec<(usize, JobId)>,
+    /// `None` unless it is a sequence.
+    pub(crate) numbering: Option<Numbering>,
     pub(crate) comments: Comments,
 }
 
@@ -55,14 +59,12 @@ pub(crate) struct ForeignKey {
     pub(crate) rules: ReferenceRules,
 }
 
+/// A column that takes the numbers of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub(crate) column: usize,
-    pub(crate) numbering: Numbering,
-    /// The first number of its counter, which `RESTART` may have set.
-    pub(crate) first: i64,
-    /// A companion without rows, whose count of loads says how many numbers are taken.
-    pub(crate) counter: JobId,
+    pub(crate) generated: Generated,
+    pub(crate) sequence: JobId,
 }
 
 impl Extras {
@@ -72,9 +74,7 @@ impl Extras {
 
     /// Whether whoever changes rows has to know of them.
     pub(crate) fn are_binding(&self) -> bool {
-        self.companions().next().is_some()
-            || !self.foreign_keys.is_empty()
-            || !self.referrers.is_empty()
+        self.numbering.is_some() || self.linked().next().is_some()
     }
 
     /// The unique indexes, with their companions.
@@ -82,25 +82,55 @@ impl Extras {
         self.indexes.iter().filter_map(|index| Some((index, index.companion?)))
     }
 
-    pub(crate) fn companions(&self) -> impl Iterator<Item = JobId> + Send {
-        let counters = self.identities.iter().map(|identity| identity.counter);
-        self.uniques().map(|(_, companion)| companion).chain(counters)
+    /// What is dropped, restored and given away with it.
+    pub(crate) fn belongings(&self) -> impl Iterator<Item = JobId> + Send {
+        self.uniques().map(|(_, companion)| companion).chain(self.owned.iter().map(|(_, id)| *id))
+    }
+
+    /// The tables that it references, and the sequences that it uses or owns. Each has it among its referrers.
+    pub(crate) fn referenced(&self) -> impl Iterator<Item = JobId> + Send {
+        let sequences = self
+            .identities
+            .iter()
+            .map(|own| own.sequence)
+            .chain(self.owned.iter().map(|(_, id)| *id));
+        self.foreign_keys.iter().map(|key| key.table).chain(sequences)
+    }
+
+    /// All tables that it names.
+    pub(crate) fn linked(&self) -> impl Iterator<Item = JobId> + Send {
+        self.belongings().chain(self.referenced()).chain(self.referrers.iter().copied())
     }
 
     pub(crate) fn identity(&self, column: usize) -> Option<&Identity> {
         self.identities.iter().find(|identity| identity.column == column)
     }
 
-    /// Takes the new ids of a restore. Returns the names of the foreign keys that it drops, because their tables have none.
-    pub(super) fn follow(&mut self, ids: &BTreeMap<JobId, JobId>) -> Vec<String> {
-        let lost = self.foreign_keys.extract_if(.., |key| !ids.contains_key(&key.table));
-        let lost = lost.map(|key| key.name).collect();
-        self.referrers = self.referrers.iter().filter_map(|id| ids.get(id).copied()).collect();
+    /// Forgets the other tables that are `gone`. Returns the constraints and defaults that it loses, in words.
+    pub(crate) fn forget(
+        &mut self,
+        columns: &[StoredColumn],
+        is_gone: impl Fn(JobId) -> bool,
+    ) -> Vec<String> {
+        self.referrers.retain(|id| !is_gone(*id));
+        self.owned.retain(|(_, id)| !is_gone(*id));
+        let keys = self.foreign_keys.extract_if(.., |key| is_gone(key.table));
+        let defaults = self.identities.extract_if(.., |own| is_gone(own.sequence));
+        let defaults = defaults.map(|own| {
+            format!("the default of the column {}", column_list(columns, &[own.column]))
+        });
+        keys.map(|key| format!("the foreign key \"{}\"", key.name)).chain(defaults).collect()
+    }
+
+    /// Takes the new ids of some tables.
+    pub(crate) fn follow(&mut self, ids: &BTreeMap<JobId, JobId>) {
+        let new = |id: &JobId| *ids.get(id).unwrap_or(id);
+        self.referrers = self.referrers.iter().map(new).collect();
         let companions = self.indexes.iter_mut().flat_map(|index| &mut index.companion);
-        let counters = self.identities.iter_mut().map(|identity| &mut identity.counter);
+        let used = self.identities.iter_mut().map(|identity| &mut identity.sequence);
         let tables = self.foreign_keys.iter_mut().map(|key| &mut key.table);
-        companions.chain(counters).chain(tables).for_each(|id| *id = *ids.get(id).unwrap_or(id));
-        lost
+        let owned = self.owned.iter_mut().map(|(_, id)| id);
+        companions.chain(used).chain(tables).chain(owned).for_each(|id| *id = new(id));
     }
 }
 
@@ -109,7 +139,7 @@ pub(crate) fn companion_name(table: JobId, companion: JobId) -> String {
     format!("{COMPANION}{table} {:016x}", companion.0 as u64)
 }
 
-/// The table that an object belongs to, if it is an index or a counter.
+/// The table that an object belongs to, if it is an index.
 #[must_use]
 pub fn table_of_companion(object: &Object) -> Option<JobId> {
     object.name.strip_prefix(COMPANION)?.split(' ').next()?.parse().ok()
@@ -156,20 +186,5 @@ impl ForeignKey {
         text.extend(self.rules.is_deferrable.then_some(" DEFERRABLE"));
         text.extend(self.rules.is_deferred.then_some(" INITIALLY DEFERRED"));
         text
-    }
-}
-
-impl Identity {
-    /// What follows the type of its column.
-    pub(crate) fn clause(&self) -> String {
-        let Numbering { generated, start, increment, bounds: [least, most] } = self.numbering;
-        let when = if generated == Generated::Always { "ALWAYS" } else { "BY DEFAULT" };
-        let options = match (start, increment, least, most) {
-            (1, 1, 1, i64::MAX) => String::new(),
-            _ => format!(
-                " (START WITH {start} INCREMENT BY {increment} MINVALUE {least} MAXVALUE {most})"
-            ),
-        };
-        format!(" GENERATED {when} AS IDENTITY{options}")
     }
 }

@@ -2,8 +2,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Constraints, Declared, LOAD_COLUMN, Origin, Query, ROW_COLUMN, StoredColumn,
-    StoredTable, key_of, quoted,
+    Assignment, Constraints, LOAD_COLUMN, Origin, Query, ROW_COLUMN, StoredColumn, StoredTable,
+    key_of, quoted,
 };
 use cortado_protocol::catalog::Content;
 use cortado_protocol::part::Part;
@@ -108,7 +108,7 @@ impl Table {
         for column in &mut table.columns {
             column.constraints =
                 Constraints { key: column.constraints.key, ..Constraints::default() };
-            column.declared.take_if(|declared| matches!(declared, Declared::Length(_)));
+            column.declared.take_if(|declared| declared.length().is_some());
         }
         table
     }

@@ -36,6 +36,12 @@ pub struct Step {
     pub(crate) may_repeat: bool,
 }
 
+/// The rows of an `INSERT` as its query gave them, and the keys by which the table's rows are found among them.
+pub(crate) struct WrittenOrder {
+    pub(crate) rows: Part,
+    pub(crate) keys: Vec<Vec<usize>>,
+}
+
 impl Step {
     pub(super) fn reading(mut self, name: &str, table: StoredTable) -> Self {
         self.sources.insert(name.to_owned(), StoredTable { shows_ids: true, ..table });
@@ -212,8 +218,10 @@ impl Table {
 
     /// Checks that `UPDATE` may give a column a value, or else its default.
     fn check_assignable(&self, at: usize, has_value: bool) -> Result<(), Error> {
-        let (code, why) = match self.extras.identity(at).map(|own| own.numbering.generated) {
-            Some(_) if !has_value => (SqlState::UNSUPPORTED, "gets new numbers only by INSERT"),
+        let (code, why) = match self.extras.identity(at).map(|own| own.generated) {
+            Some(_) if !has_value => {
+                (SqlState::UNSUPPORTED, "gets new numbers only by INSERT, or by nextval")
+            }
             Some(Generated::Always) => (SqlState::GENERATED_ALWAYS, "is GENERATED ALWAYS"),
             _ => return Ok(()),
         };
@@ -257,12 +265,36 @@ impl Table {
         without_key(rows.stored())
     }
 
-    /// A subquery for the rows of some parts in their order, and the table that it reads.
-    pub(crate) fn rows_in(&self, parts: &[Part]) -> (String, BTreeMap<String, StoredTable>) {
+    /// A subquery for the rows of some parts, and the tables that it reads. They have their own order, or else that in which
+    /// they were `written`.
+    pub(crate) fn rows_in(
+        &self,
+        parts: &[Part],
+        written: Option<&WrittenOrder>,
+    ) -> (String, BTreeMap<String, StoredTable>) {
         let columns = Vec::from_iter(self.names().map(|name| column(NEW, name))).join(", ");
-        let text =
-            format!("(SELECT {columns} FROM {} ORDER BY {})", quoted(NEW), column(NEW, ROW_COLUMN));
-        (text, [(NEW.to_owned(), StoredTable { shows_ids: true, ..self.only(parts) })].into())
+        let place = |key: &Vec<usize>| {
+            let (id, same) = (column(OLD, ROW_COLUMN), self.equal_in(key, NEW, OLD));
+            format!("(SELECT min({id}) FROM {} WHERE {same})", quoted(OLD))
+        };
+        let places = written.map(|own| {
+            format!("coalesce({}), ", Vec::from_iter(own.keys.iter().map(place)).join(", "))
+        });
+        let text = format!(
+            "(SELECT {columns} FROM {} ORDER BY {}{})",
+            quoted(NEW),
+            places.unwrap_or_default(),
+            column(NEW, ROW_COLUMN)
+        );
+        let sources = [(NEW, self.only(parts))]
+            .into_iter()
+            .chain(written.map(|own| (OLD, self.only(&[own.rows]))));
+        (
+            text,
+            sources
+                .map(|(name, rows)| (name.to_owned(), StoredTable { shows_ids: true, ..rows }))
+                .collect(),
+        )
     }
 
     /// Merges some parts and masks. The rows that these masks name go, and so do those that fail a condition. What the

@@ -332,7 +332,13 @@ pub(crate) fn extras_of(object: &Object) -> Extras {
     Definition::of(object).map(|definition| definition.extras).unwrap_or_default()
 }
 
-/// Gives a restored table the new ids of its companions and of other tables. Returns the foreign keys that it loses.
+/// The indexes and the sequences that go with a table, given its content.
+#[must_use]
+pub fn belongings_of(object: &Object) -> Vec<JobId> {
+    extras_of(object).belongings().collect()
+}
+
+/// Gives a restored table the new ids of its companions and of other tables. Returns what it loses, in words.
 pub(crate) fn follow_table(object: &mut Object, ids: &BTreeMap<JobId, JobId>) -> Vec<String> {
     if let Some(table) = table_of_companion(object).and_then(|table| ids.get(&table)) {
         object.name = companion_name(*table, object.id);
@@ -341,7 +347,8 @@ pub(crate) fn follow_table(object: &mut Object, ids: &BTreeMap<JobId, JobId>) ->
     let Some((mut definition, content)) = binding.zip(object.content.as_mut()) else {
         return Vec::new();
     };
-    let lost = definition.extras.follow(ids);
+    let lost = definition.extras.forget(&definition.columns, |id| !ids.contains_key(&id));
+    definition.extras.follow(ids);
     content.definition = definition.into_text();
     lost
 }

@@ -31,7 +31,7 @@ impl TemporaryTables {
         self.objects().find(|table| table.name == name)
     }
 
-    pub(super) fn put(&mut self, object: Object, on_commit: OnCommit) {
+    pub(crate) fn put(&mut self, object: Object, on_commit: OnCommit) {
         self.0.insert(object.id, (Arc::new(object), on_commit));
     }
 

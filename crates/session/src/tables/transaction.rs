@@ -274,6 +274,10 @@ impl CatalogTransaction {
     /// Takes a new object, or a new state of one.
     pub(crate) fn put(&mut self, object: Object) -> &mut Edit {
         let id = object.id;
+        if let Some((_, on_commit)) = self.temporary.get(id) {
+            self.temporary.put(object, on_commit);
+            return self.edits.entry(id).or_default();
+        }
         self.listed.entry(id).or_insert_with(|| self.objects.get(&id).cloned());
         self.objects.insert(object);
         self.read(id, &Keys::NONE);

@@ -16,7 +16,8 @@ use futures_util::{StreamExt, stream};
 use super::Transaction;
 use crate::plain_view::PlainView;
 use crate::shared::Listed;
-use crate::system::{Entry, Layout, Schema, Shape, Shapes};
+use crate::system::{Entry, Holders, Layout, Schema, Shape, Shapes};
+use crate::tables::position::Position;
 use crate::tables::{Extras, definition_of};
 use crate::views::named::{NamedStream, NamedView};
 use crate::{Kind, Port};
@@ -102,7 +103,8 @@ impl Transaction {
                         && Layout::named(&object.name).is_none();
                 let name = if is_short { object.name.clone() } else { object.full_name() };
                 let (kind, owner) = (object.kind.into(), object.owner.clone());
-                all.by_id.insert(id, Entry { kind, schema: schema.clone(), name, owner, shape });
+                let (schema, holders) = (schema.clone(), Holders::of(&access, object.into()));
+                all.by_id.insert(id, Entry { kind, schema, name, owner, shape, holders });
             }
         }
         for entry in all.by_id.values_mut() {
@@ -136,8 +138,9 @@ impl Transaction {
     async fn shape_of(&mut self, object: &Object) -> Result<Arc<Shape>, Error> {
         if object.kind == ObjectKind::Table {
             let table = self.table_of(object).await?;
-            let bytes = Some(table.bytes());
+            let (bytes, position) = (Some(table.bytes()), Position::of(&table));
             return Ok(Arc::new(Shape {
+                last_value: table.extras.numbering.and(position.is_called.then_some(position.last)),
                 bytes,
                 columns: table.columns,
                 checks: table.checks,
@@ -181,7 +184,9 @@ impl Transaction {
                 listed.id.stream.to_string()
             };
             let owner = access.rights.owner_of((&listed).into()).to_owned();
-            let entry = Entry { kind: Kind::Stream, schema: Schema::Public, name, owner, shape };
+            let holders = Holders::of(&access, (&listed).into());
+            let entry =
+                Entry { kind: Kind::Stream, schema: Schema::Public, name, owner, shape, holders };
             all.by_id.insert(listed.id, entry);
         }
         let mut views = stream::iter(directory.views())
@@ -193,10 +198,13 @@ impl Transaction {
             let has_name = !taken.contains(&name)
                 && directory.view(&name).is_some_and(|named| key_of(&named) == key);
             let name = if has_name { name } else { view.name_by_id() };
-            let owner = access.rights.owner_of(view.target()).to_owned();
+            let (owner, holders) = (
+                access.rights.owner_of(view.target()).to_owned(),
+                Holders::of(&access, view.target()),
+            );
             all.by_id.insert(
                 key.0,
-                Entry { kind: Kind::View, schema: Schema::Public, name, owner, shape },
+                Entry { kind: Kind::View, schema: Schema::Public, name, owner, shape, holders },
             );
         }
         Ok(())

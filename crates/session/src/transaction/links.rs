@@ -1,8 +1,8 @@
-//! The tables that belong together: by foreign keys, and as companions.
+//! The tables that belong together: by foreign keys, by sequences, and as companions.
 
 use std::collections::BTreeMap;
 
-use cortado_engine::sql::{HIDDEN, SqlState};
+use cortado_engine::sql::{Generated, HIDDEN, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -31,6 +31,19 @@ impl Transaction {
         }
     }
 
+    /// Those of a table, even if its rows are damaged.
+    pub(crate) async fn extras(&mut self, table: JobId) -> Result<Extras, Error> {
+        self.completed(table).await.map(extras_of)
+    }
+
+    /// Whether others see the table as this transaction has it, apart from later commits.
+    pub(crate) async fn is_committed(&mut self, table: JobId) -> Result<bool, Error> {
+        let (has_cluster, catalog) = (self.port().is_some(), self.catalog().await?);
+        Ok(has_cluster
+            && catalog.temporary.get(table).is_none()
+            && catalog.changed().all(|own| own.id != table))
+    }
+
     /// The tables that are wanted, with their extras. It does not depend on them.
     pub(crate) async fn all_extras(
         &mut self,
@@ -51,32 +64,36 @@ impl Transaction {
         Ok(all)
     }
 
-    /// Drops a table or a plain view, with its companions. [`Transaction::release`] has to follow.
+    /// Drops a table or a plain view, with all that belongs to it. [`Transaction::release`] has to follow.
     pub(crate) async fn drop_object(
         &mut self,
         id: JobId,
         dropped: &mut Dropped,
     ) -> Result<(), Error> {
-        let is_table = self
-            .catalog()
-            .await?
-            .object(id)
-            .is_some_and(|own| own.exists && own.kind == ObjectKind::Table);
-        let (mut name, mut extras) = Default::default();
-        if is_table {
-            let object = self.completed(id).await?;
-            (name, extras) = (object.name.clone(), extras_of(object));
+        let mut open = vec![id];
+        while let Some(id) = open.pop() {
+            let found = self
+                .catalog()
+                .await?
+                .object(id)
+                .map(|own| own.exists && own.kind == ObjectKind::Table);
+            let Some(is_table) = found else { continue };
+            let (mut name, mut extras) = (String::new(), Extras::default());
+            if is_table {
+                let object = self.completed(id).await?;
+                (name, extras) = (object.name.clone(), extras_of(object));
+            }
+            self.catalog().await?.remove(id);
+            open.extend(extras.belongings());
+            for other in extras.referenced().filter(|other| !open.contains(other)) {
+                self.set_referrer(other, id, false).await?;
+            }
+            dropped.0.insert(id, (name, extras.referrers.into_iter().collect()));
         }
-        let (catalog, extras): (_, Extras) = (self.catalog().await?, extras);
-        extras.companions().chain([id]).for_each(|id| catalog.remove(id));
-        for key in &extras.foreign_keys {
-            self.forget_referrer(key.table, id).await?;
-        }
-        dropped.0.insert(id, (name, extras.referrers.into_iter().collect()));
         Ok(())
     }
 
-    /// Fails if a table that stays references a dropped one. With `cascade`, it loses these foreign keys, and notes say so.
+    /// Fails if a table that stays needs a dropped one. With `cascade`, it loses these foreign keys and defaults, and notes say so.
     pub(crate) async fn release(
         &mut self,
         dropped: Dropped,
@@ -86,13 +103,20 @@ impl Transaction {
         for (id, (name, referrers)) in &dropped.0 {
             for child in referrers.iter().filter(|child| !dropped.0.contains_key(child)) {
                 let Some(mut child) = self.linked_table(*child).await? else { continue };
-                for key in child.extras.foreign_keys.extract_if(.., |key| key.table == *id) {
-                    notes.push(dropped_key(
-                        &key.name,
-                        &child.name,
-                        &format!("the table '{name}'"),
-                        cascade,
-                    )?);
+                if child
+                    .extras
+                    .identities
+                    .iter()
+                    .any(|own| own.sequence == *id && own.generated != Generated::Serial)
+                {
+                    let message = format!(
+                        "an identity of the table '{}' needs '{name}'; write ALTER COLUMN … DROP IDENTITY",
+                        child.name
+                    );
+                    return Err(Error::Conflict(SqlState::DEPENDENTS.with(message)));
+                }
+                for lost in child.extras.forget(&child.columns, |other| other == *id) {
+                    notes.push(dropped_with(&lost, &child.name, &format!("'{name}'"), cascade)?);
                 }
                 self.catalog().await?.write(&child, &Keys::NONE);
             }
@@ -107,35 +131,49 @@ impl Transaction {
         self.release(dropped, false).await.map(drop)
     }
 
-    /// Tells a table that another one references it no more.
-    pub(crate) async fn forget_referrer(
+    /// Tells a table or a sequence whether another table needs it.
+    pub(crate) async fn set_referrer(
         &mut self,
         parent: JobId,
         child: JobId,
+        refers: bool,
     ) -> Result<(), Error> {
         if let Some(mut parent) = self.linked_table(parent).await?
-            && parent.extras.referrers.remove(&child)
+            && if refers {
+                parent.extras.referrers.insert(child)
+            } else {
+                parent.extras.referrers.remove(&child)
+            }
         {
             self.catalog().await?.write(&parent, &Keys::NONE);
         }
         Ok(())
     }
+
+    /// The same, by what that table has now.
+    pub(crate) async fn update_referrer(
+        &mut self,
+        parent: JobId,
+        child: &Table,
+    ) -> Result<(), Error> {
+        let refers = child.extras.referenced().any(|own| own == parent);
+        self.set_referrer(parent, child.id, refers).await
+    }
 }
 
-/// The note about a foreign key that goes with what it needs, or the refusal without `cascade`.
-pub(crate) fn dropped_key(
-    key: &str,
+/// The note about a part of a table that goes with what it needs, or the refusal without `cascade`.
+pub(crate) fn dropped_with(
+    part: &str,
     table: &str,
     needed: &str,
     cascade: bool,
 ) -> Result<String, Error> {
-    let key = format!("the foreign key \"{key}\" of the table '{table}'");
+    let part = format!("{part} of the table '{table}'");
     match cascade {
-        true => Ok(format!("{key} is dropped, too")),
-        false => {
-            Err(Error::Conflict(SqlState::DEPENDENTS.with(format!(
-                "{key} needs {needed}; drop that constraint first, or write CASCADE"
-            ))))
-        }
+        true => Ok(format!("{part} is dropped, too")),
+        false => Err(Error::Conflict(
+            SqlState::DEPENDENTS
+                .with(format!("{part} needs {needed}; drop that first, or write CASCADE")),
+        )),
     }
 }

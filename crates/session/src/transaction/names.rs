@@ -127,7 +127,7 @@ impl Transaction {
     /// What kind of thing a statement means by a name.
     pub(crate) async fn kind_of(&mut self, name: &str) -> Result<Option<Kind>, Error> {
         match self.temporary().named(name) {
-            Some(_) => Ok(Some(Kind::Table)),
+            Some(object) => Ok(Some(object.kind.into())),
             None => self.public_kind_of(name).await,
         }
     }

@@ -28,8 +28,12 @@ impl Binder<'_> {
             return self.assign(written, column, began_empty);
         }
         let value = self.compiler().convert_within(node, to, declared.digits(), false)?;
+        let value = match declared {
+            Declared::Padded(_) => self.compiler().unpadded(value)?,
+            _ => value,
+        };
         Ok(match (declared, to.shown_scale()) {
-            (Declared::Length(most), _) => {
+            (Declared::Length(most) | Declared::Padded(most), _) => {
                 let (length, most) = (
                     self.compiler().kernel("length", &[value]),
                     self.constant(most.into(), Type::Int),

@@ -13,6 +13,7 @@ use sqlparser::ast::{
 };
 
 use super::Binder;
+use super::aggregate::lists::Collected;
 use super::error::{Binding, code_of, mismatch, unsupported, wrong};
 use super::expanding::Sets;
 use super::grouping::{Grouping, Joined};
@@ -76,6 +77,10 @@ pub(super) struct Block<'b, 'c> {
     pub(super) calls: usize,
     /// The columns that are named where only keys may be, if there are groups.
     pub(super) bare: Vec<Read>,
+    /// What its aggregates collect, so that their lists pair up.
+    pub(super) collected: Vec<(Collected, NodeId)>,
+    /// The keys of `GROUP BY` so far, each with the place of its item.
+    pub(super) keyed_items: Vec<(NodeId, Option<usize>)>,
     /// What went wrong in the binder while the compiler had called it.
     failure: Option<Unprepared>,
     failed_at: Option<Place>,
@@ -105,6 +110,8 @@ impl<'b, 'c> Block<'b, 'c> {
             window_joins: Vec::new(),
             calls: 0,
             bare: Vec::new(),
+            collected: Vec::new(),
+            keyed_items: Vec::new(),
             failure: None,
             failed_at: None,
             failed_as: None,
@@ -227,7 +234,9 @@ impl<'b, 'c> Block<'b, 'c> {
                 _ => return Err(wrong(format!("alias '{}' is ambiguous", name.value), name.span)),
             }
         }
-        let column = found?.ok_or_else(|| env.lacks(table, name))?;
+        let Some(column) = found? else {
+            return self.system_column(table, name)?.ok_or_else(|| env.lacks(table, name));
+        };
         Ok(self.read(Read { column, at: table.unwrap_or(name).span }))
     }
 

@@ -1,7 +1,10 @@
 //! What the binder finds beside the plan.
 
+use std::collections::BTreeMap;
+
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_types::Type;
+use sqlparser::tokenizer::Span;
 
 use crate::spec::TargetColumn;
 
@@ -22,6 +25,20 @@ pub struct Findings {
     pub times: Vec<FileTimes>,
     /// The time of its [context](crate::Catalog::context).
     pub now_us: Option<i64>,
+    /// By their places, the declared digits of the result's decimals.
+    pub digits: BTreeMap<usize, u8>,
+    /// Where the views that the query names have the names of their sources.
+    pub mentions: Vec<Mention>,
+}
+
+/// A name in `FROM`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mention {
+    /// What it means, as a key of the catalog.
+    pub key: String,
+    pub(crate) span: Span,
+    /// Its last part, unless an alias follows.
+    pub(crate) known_as: Option<String>,
 }
 
 /// A column of a file pattern, and the type that keeps its values.

@@ -14,6 +14,7 @@ use super::Binder;
 use super::call::simple_name;
 use super::error::{Binding, mismatch, refuse, unknown, unsupported, wrong};
 use super::expression::Block;
+use super::findings::Mention;
 use super::grouping::Joined;
 use super::hop::Hop;
 use super::schema::Schema;
@@ -138,6 +139,7 @@ impl Binder<'_> {
                     (sample.is_some(), "TABLESAMPLE"),
                 ];
                 refuse(&extras, || name.span())?;
+                let span = name.span();
                 let Some((schema, name)) = self.table_name(name) else {
                     let message = format!("{name} is no table; write files in quotes: '{name}'");
                     return Err(wrong(message, name.span()));
@@ -154,6 +156,10 @@ impl Binder<'_> {
                             Err(unsupported("a snapshot of this schema", name.span))
                         }
                     };
+                    if let Some(key) = self.listed_key.take().filter(|_| self.views_deep == 1) {
+                        let known_as = alias.is_none().then(|| name.value.to_lowercase());
+                        self.found.mentions.push(Mention { key, span, known_as });
+                    }
                     return source?.written(schema.as_ref()).aliased(alias.as_ref());
                 };
                 let hop = Hop::of(args, name.span)?;
@@ -273,7 +279,9 @@ impl Binder<'_> {
         let key = self.inside.and_then(|view| view.sources.get(&key)).cloned().unwrap_or(key);
         let Catalog { stored, streams, views, queries, .. } = self.catalog;
         if let Some(view) = queries.get(&key) {
-            return Ok(Source::of(self.named_query(name, view)?).named(&name.value));
+            let rows = self.named_query(name, view)?;
+            self.listed_key = Some(key);
+            return Ok(Source::of(rows).named(&name.value));
         }
         let found = stored.get(&key).cloned().map(Table::Stored);
         let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));
@@ -291,6 +299,7 @@ impl Binder<'_> {
             });
         };
         let table = self.place_of(&found);
+        self.listed_key = Some(key);
         if let Table::View(view @ ViewTable { file: Some(file), .. }) = &found {
             return Ok(self
                 .view_in_file(view, &Ident::with_span(name.span, file))?

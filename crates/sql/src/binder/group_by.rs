@@ -2,8 +2,8 @@
 
 use std::{mem, slice};
 
-use cortado_expr::{NodeId, fuel};
-use cortado_types::SqlState;
+use cortado_expr::{Function, NodeId, Op, fuel};
+use cortado_types::{Choice, SqlState};
 use sqlparser::ast::{Expr, GroupByExpr, Spanned};
 use sqlparser::tokenizer::Span;
 
@@ -144,9 +144,27 @@ impl Block<'_, '_> {
                 }
             };
             self.grouping.joins.extend(joins);
-            keys.push(key);
+            keys.push(self.own_key(key, at, items));
         }
         Ok(keys)
+    }
+
+    /// Two items that select one value are two keys, which grouping sets tell apart.
+    fn own_key(&mut self, mut key: NodeId, named: Option<usize>, items: &mut [Item<'_>]) -> NodeId {
+        let at = named.or_else(|| items.iter().position(|item| item.node == key));
+        let is_taken = |key, all: &[_]| all.iter().any(|(other, own)| *other == key && *own != at);
+        if let Some(at) = at.filter(|_| self.binder.has(Choice::Revised)) {
+            while is_taken(key, &self.keyed_items) {
+                let (op, ty) = (Op::Call(Function::Relabel, [key].into()), self.binder.ty(key));
+                let other = self.binder.plan.scalars.program.apply(op, ty);
+                if std::mem::replace(&mut key, other) == other {
+                    break;
+                }
+            }
+            items[at].node = key;
+        }
+        self.keyed_items.push((key, at));
+        key
     }
 
     /// The value of a call of `grouping`.

@@ -7,6 +7,7 @@ use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use cortado_types::{ColumnType, SqlState, Type};
 use sqlparser::tokenizer::Span;
 
+use super::Binder;
 use super::error::{Binding, coded, wrong};
 use super::grouping_sets::GroupingSets;
 use super::scope::{Read, depends};
@@ -61,12 +62,6 @@ impl Conditions {
     pub(super) fn apply(self, relation: Relation) -> Relation {
         with_joins(relation.filter(self.plain), self.joins).filter(self.late)
     }
-}
-
-/// The different rows of a relation.
-pub(super) fn distinct(scalars: &mut Scalars, relation: Relation) -> Relation {
-    let keys = scalars.passed(relation.columns());
-    Grouping::default().over(relation, keys)
 }
 
 /// The aggregates of a `SELECT`.
@@ -127,17 +122,22 @@ impl Grouping {
     /// Groups the rows. `reads` say where the query names columns outside of aggregates.
     pub(super) fn apply<'g>(
         mut self,
-        scalars: &'g mut Scalars,
+        binder: &'g mut Binder<'_>,
         input: Relation,
         keys: &[NodeId],
         reads: &'g [Read],
     ) -> (Relation, Groups<'g>) {
+        let scalars = &mut binder.plan.scalars;
         let mut input = with_joins(input, std::mem::take(&mut self.joins));
         let mut sets = std::mem::take(&mut self.sets);
         let number = sets.repeat(scalars, &mut input);
         let masked = keys.iter().map(|key| sets.masked(scalars, *key));
         let masked: Vec<_> = masked.chain(number.map(|(_, node)| node)).collect();
-        let input = std::mem::take(&mut self.windows).apply(scalars, input, &masked);
+        let mut partitions = Vec::from_iter(masked.iter().map(|key| (0, *key)));
+        binder.merge_spellings(&mut Self::default(), &mut partitions);
+        let (scalars, partitions) =
+            (&mut binder.plan.scalars, Vec::from_iter(partitions.iter().map(|(_, key)| *key)));
+        let input = std::mem::take(&mut self.windows).apply(scalars, input, &partitions);
         let mut lost = BTreeSet::from_iter(input.columns());
         let (mut named, mut varying, mut constants) = (Vec::new(), Vec::new(), Vec::new());
         for (&key, masked) in keys.iter().zip(masked) {
@@ -152,7 +152,10 @@ impl Grouping {
             }
         }
         named.extend(number);
+        let (spellings, scalars) =
+            (binder.merge_spellings(&mut self, &mut named), &mut binder.plan.scalars);
         let groups = sets.finish(scalars, self.over(input, named));
+        let groups = spellings.restore(scalars, groups);
         (groups, Groups { scalars, keys: varying, constants, lost, reads })
     }
 }

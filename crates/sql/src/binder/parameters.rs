@@ -33,7 +33,7 @@ impl Binder<'_> {
     /// stand for a name.
     fn parse_text(&mut self, text: &str) -> Binding<Box<Query>> {
         let language = self.catalog.language;
-        let mut tokens = syntax::tokens(text, language)?;
+        let mut tokens = self.tokens(text)?;
         let query = syntax::query(tokens.clone(), language)?;
         let known = self.parameters.len();
         for token in &mut tokens {

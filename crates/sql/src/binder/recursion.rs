@@ -8,7 +8,7 @@ use sqlparser::tokenizer::Span;
 
 use super::Binder;
 use super::error::{Binding, mismatch, wrong};
-use super::grouping::distinct;
+use super::grouping::Grouping;
 use super::query::Clauses;
 use super::scope::{Column, Env, OpenQuery, Rows};
 
@@ -143,7 +143,11 @@ impl Binder<'_> {
         }
         let rows = self.projected(rows, values);
         let (ids, scalars) = (rows.ids(), &mut self.plan.scalars);
-        Ok((if is_distinct { distinct(scalars, rows.relation) } else { rows.relation }, ids))
+        if !is_distinct {
+            return Ok((rows.relation, ids));
+        }
+        let keys = scalars.passed(rows.relation.columns());
+        Ok((Grouping::default().over(rows.relation, keys), ids))
     }
 }
 

@@ -10,7 +10,7 @@ use sqlparser::ast::{
 use super::error::{Binding, refuse, wrong};
 use super::expression::{Block, Clause};
 use super::from::Source;
-use super::grouping::{Conditions, distinct, with_joins};
+use super::grouping::{Conditions, with_joins};
 use super::items::Item;
 use super::query::Order;
 use super::scope::{Env, Rows};
@@ -110,7 +110,7 @@ impl Binder<'_> {
         rows.columns.truncate(width);
         rows.order = order.iter().map(|key| SortKey { column: ids[key.column], ..*key }).collect();
         if select.distinct == Some(Distinct::Distinct) {
-            rows.relation = distinct(&mut self.plan.scalars, rows.relation);
+            rows.relation = self.distinct(rows.relation);
         } else if !per.is_empty() {
             let per = per.into_iter().map(|place| ids[place]).collect();
             let top = Top { per, by: rows.total_order(), offset: 0, n: 1, all_ties: false };
@@ -182,11 +182,9 @@ impl<'b> Block<'b, '_> {
         Results { mut items, mut having, mut qualify }: Results<'_>,
     ) -> Binding<Rows> {
         let Self { binder, grouping, mut windows, mut window_joins, mut sets, bare, .. } = self;
-        let scalars = &mut binder.plan.scalars;
         if keys.is_some() || !grouping.aggregates.is_empty() {
             let mut groups;
-            (relation, groups) =
-                grouping.apply(scalars, relation, &keys.unwrap_or_default(), &bare);
+            (relation, groups) = grouping.apply(binder, relation, &keys.unwrap_or_default(), &bare);
             for item in &mut items {
                 groups.item(&mut item.node)?;
                 groups.joins(&mut item.joins)?;
@@ -198,7 +196,8 @@ impl<'b> Block<'b, '_> {
             sets.over(&mut groups)?;
         }
         relation = with_joins(having.apply(relation), window_joins);
-        relation = sets.apply(qualify.apply(windows.apply(scalars, relation, &[])));
+        relation =
+            sets.apply(qualify.apply(windows.apply(&mut binder.plan.scalars, relation, &[])));
         let mut values = Vec::new();
         for item in items {
             relation = with_joins(relation, item.joins);

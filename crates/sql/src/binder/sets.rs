@@ -9,7 +9,7 @@ use sqlparser::ast::{Expr, Parens, SetExpr, SetOperator, SetQuantifier, Spanned,
 use super::assignment::{carrier, is_assignable};
 use super::error::{Binding, mismatch, unsupported, wrong};
 use super::expression::Block;
-use super::grouping::{Grouping, distinct};
+use super::grouping::Grouping;
 use super::query::Order;
 use super::scope::{Column, Env, Rows, Scope};
 use super::{Binder, check_width};
@@ -153,9 +153,7 @@ impl Binder<'_> {
         let ids: Vec<_> = columns.iter().map(|column| column.id).collect();
         let relation = match op {
             SetOperator::Union if all => Relation::Union { columns: ids, inputs },
-            SetOperator::Union => {
-                distinct(&mut self.plan.scalars, Relation::Union { columns: ids, inputs })
-            }
+            SetOperator::Union => self.distinct(Relation::Union { columns: ids, inputs }),
             _ => self.compared(ids, inputs, op == SetOperator::Intersect, all),
         };
         Ok(Rows::new(relation, columns))
@@ -199,7 +197,11 @@ impl Binder<'_> {
         } else {
             vec![self.plan.scalars.logic(Op::Not(has_right))]
         };
-        grouping.over(union, self.plan.scalars.passed(keys)).filter(conditions)
+        // The copies of each spelling are numbered by themselves.
+        match all {
+            true => grouping.over(union, self.plan.scalars.passed(keys)).filter(conditions),
+            false => self.grouped(grouping, union, keys).filter(conditions),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_expr::{Comparison, Op};
+use cortado_expr::{Comparison, Declared, Op};
 use cortado_logical::{
     ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
 };
@@ -12,6 +12,7 @@ use sqlparser::ast::Ident;
 use super::Binder;
 use super::error::{Binding, coded, refuse};
 use super::scope::{Column, Entry, Env, Rows, Scope};
+use super::system_columns::Scanned;
 use crate::catalog::NamedQuery;
 use crate::error::{Place, SqlError, Unprepared};
 use crate::syntax;
@@ -39,12 +40,19 @@ impl<'c> Binder<'c> {
             (!key.is_empty() && !self.is_view)
                 .then(|| [key, columns.iter().map(|(id, _)| *id).collect()]),
         );
-        if stored.masks.is_empty() && !stored.shows_ids {
+        let is_padded =
+            |at: &usize| matches!(stored.columns[*at].declared, Some(Declared::Padded(_)));
+        let padded = columns.iter().filter(|(_, at)| is_padded(at)).map(|(id, _)| *id);
+        self.plan.scalars.program.remarks.padded.extend(padded);
+        let first = scope.0.first().map(|entry| entry.id);
+        if stored.masks.is_empty() && !stored.shows_ids && !self.may_name_rows {
+            self.scanned.push(Scanned { first, table, row: None });
             return Relation::Stored { table, columns };
         }
         let scalars = &mut self.plan.scalars;
         let (load, row) = (scalars.declare("load", Type::Text), scalars.declare("row", Type::Int));
         columns.extend([load, row].into_iter().zip(stored.columns.len()..));
+        self.scanned.push(Scanned { first, table, row: Some(row) });
         if stored.shows_ids {
             scope.0.extend([Entry::new(LOAD_COLUMN, load), Entry::new(ROW_COLUMN, row)]);
         }
@@ -65,7 +73,9 @@ impl<'c> Binder<'c> {
     pub(super) fn named_query(&mut self, name: &Ident, view: &'c NamedQuery) -> Binding<Rows> {
         refuse(&[(self.is_view, "a view in a materialized view")], || name.span)?;
         let outer = (self.inside.replace(view), std::mem::take(&mut self.parameters));
+        self.views_deep += 1;
         let rows = self.under(view.settings.clone(), |this| this.rows_of(name, view));
+        self.views_deep -= 1;
         (self.inside, self.parameters) = outer;
         let place = Place::of(name.span.start);
         let is_named = std::mem::replace(&mut self.has_named_view, rows.is_err());
@@ -83,7 +93,7 @@ impl<'c> Binder<'c> {
 
     fn rows_of(&mut self, name: &Ident, view: &NamedQuery) -> Binding<Rows> {
         let language = self.catalog.language;
-        let tree = syntax::query(syntax::tokens(&view.text, language)?, language)?;
+        let tree = syntax::query(self.tokens(&view.text)?, language)?;
         let rows = self.query(&tree, &Env::Root)?.cut();
         let column = |(inner, outer): &(String, String)| match Vec::from_iter(
             rows.columns.iter().filter(|column| column.name == *inner),

@@ -2,7 +2,7 @@
 
 use cortado_expr::NodeId;
 use cortado_logical::WindowFunction;
-use cortado_types::SqlState;
+use cortado_types::{Choice, SqlState};
 use sqlparser::ast::Function;
 
 use super::aggregate::{Form, aggregates};
@@ -83,6 +83,8 @@ impl Block<'_, '_> {
 
     fn over_groups(&mut self, form: Form, call: &Call<'_>) -> Binding<NodeId> {
         let start = self.binder.reads.len();
+        // The subqueries of its argument read the columns of their own tables, too.
+        let is_revised = self.binder.has(Choice::Revised);
         let (node, joins) =
             self.within(Clause::rows("an aggregate"), |block| block.aggregate(form, call, None))?;
         self.grouping.joins.extend(joins);
@@ -90,7 +92,10 @@ impl Block<'_, '_> {
         let reads = &self.binder.reads[start..];
         let is_outer =
             |column| self.outer.scopes().flat_map(|scope| &scope.0).any(|entry| entry.id == column);
-        if !reads.is_empty() && reads.iter().all(|read| is_outer(read.column)) {
+        let is_own = |column| !is_revised || self.scope.0.iter().any(|entry| entry.id == column);
+        if reads.iter().any(|read| is_outer(read.column))
+            && reads.iter().all(|read| is_outer(read.column) || !is_own(read.column))
+        {
             return Err(unsupported("an aggregate of only the columns of an outer query", call.at));
         }
         Ok(node)

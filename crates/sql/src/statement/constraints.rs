@@ -1,20 +1,13 @@
-//! Reads keys, foreign keys, identity columns and `SET CONSTRAINTS`.
+//! Reads keys, foreign keys and `SET CONSTRAINTS`.
 
 use sqlparser::keywords::Keyword::{
-    ADD, ALL, ALWAYS, AS, BY, CACHE, CONSTRAINT, CYCLE, DEFAULT, DEFERRABLE, DEFERRED, DELETE,
-    DISTINCT, DROP, EXISTS, FOREIGN, FULL, GENERATED, IDENTITY, IF, IMMEDIATE, INCREMENT,
-    INITIALLY, KEY, MATCH, MAXVALUE, MINVALUE, NO, NOT, NULLS, ON, PARTIAL, PRIMARY, REFERENCES,
-    RESTART, SEQUENCE, SET, SIMPLE, START, UNIQUE, UPDATE, WITH,
+    ALL, CONSTRAINT, DEFERRABLE, DEFERRED, DELETE, DISTINCT, FOREIGN, FULL, GENERATED, IMMEDIATE,
+    INITIALLY, KEY, MATCH, NOT, NULLS, ON, PARTIAL, PRIMARY, REFERENCES, SIMPLE, UNIQUE, UPDATE,
 };
-use sqlparser::tokenizer::Token;
 
 use super::{Problem, Reader, Statement};
 use crate::changes::TableChange;
-use crate::constraints::{
-    Generated, IndexKind, NewForeignKey, NewIndex, Numbering, ReferenceRules, ReferentialAction,
-};
-
-const SERIALS: [&str; 6] = ["serial", "bigserial", "smallserial", "serial2", "serial4", "serial8"];
+use crate::constraints::{IndexKind, NewForeignKey, NewIndex, ReferenceRules, ReferentialAction};
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
@@ -67,7 +60,7 @@ impl Reader<'_> {
         } else if self.takes(&[REFERENCES]) {
             self.references(name, vec![column])?
         } else if self.takes(&[GENERATED]) {
-            TableChange::AddIdentity { column, numbering: self.numbering()?, is_new: true }
+            self.identity(column, true)?
         } else {
             return Ok(None);
         }))
@@ -148,98 +141,6 @@ impl Reader<'_> {
         match ReferentialAction::ALL.into_iter().find(|action| self.takes_words(action.words())) {
             Some(action) => Ok(action),
             None => self.expected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"),
-        }
-    }
-
-    /// The type `serial` of a column, if that follows.
-    pub(super) fn serial(&mut self, column: &str) -> Option<TableChange> {
-        let numbering = Numbering {
-            generated: Generated::Serial,
-            start: 1,
-            increment: 1,
-            bounds: [1, i64::MAX],
-        };
-        let identity =
-            || TableChange::AddIdentity { column: column.to_owned(), numbering, is_new: true };
-        SERIALS.into_iter().any(|name| self.takes_word(name)).then(identity)
-    }
-
-    /// What `ALTER COLUMN` says of an identity, if that follows.
-    pub(super) fn identity_change(&mut self, column: &str) -> Result<Option<TableChange>, Problem> {
-        let column = column.to_owned();
-        Ok(Some(if self.takes(&[ADD, GENERATED]) {
-            TableChange::AddIdentity { column, numbering: self.numbering()?, is_new: false }
-        } else if self.takes(&[SET, GENERATED]) {
-            TableChange::SetGenerated(column, self.generated()?)
-        } else if self.takes(&[DROP, IDENTITY]) {
-            TableChange::DropIdentity { column, if_exists: self.takes(&[IF, EXISTS]) }
-        } else if self.takes(&[RESTART]) {
-            let has_number = self.takes(&[WITH])
-                || matches!(self.parser.peek_token_ref().token, Token::Number(..));
-            TableChange::Restart(column, has_number.then(|| self.integer()).transpose()?)
-        } else {
-            return Ok(None);
-        }))
-    }
-
-    fn generated(&mut self) -> Result<Generated, Problem> {
-        if self.takes(&[ALWAYS]) {
-            return Ok(Generated::Always);
-        }
-        Ok(self.parser.expect_keywords(&[BY, DEFAULT]).map(|()| Generated::ByDefault)?)
-    }
-
-    /// What follows `GENERATED`.
-    fn numbering(&mut self) -> Result<Numbering, Problem> {
-        let (at, generated) = (self.here(), self.generated()?);
-        if !self.takes(&[AS, IDENTITY]) {
-            let message = "a generated column is not supported; compute it in a view";
-            return Err(Problem::Unsupported(message.to_owned(), at));
-        }
-        let [mut start, mut increment, mut least, mut most] = [None; 4];
-        let mut has_options = self.parser.consume_token(&Token::LParen);
-        while has_options {
-            self.refuse(&[CYCLE], "no number is given twice")?;
-            if self.takes(&[START, WITH]) || self.takes(&[START]) {
-                start = Some(self.integer()?);
-            } else if self.takes(&[INCREMENT, BY]) || self.takes(&[INCREMENT]) {
-                increment = Some(self.integer()?);
-            } else if self.takes(&[MINVALUE]) {
-                least = Some(self.integer()?);
-            } else if self.takes(&[MAXVALUE]) {
-                most = Some(self.integer()?);
-            } else if self.takes(&[CACHE]) {
-                self.integer()?;
-            } else if self.takes(&[SEQUENCE]) && self.takes_word("name") {
-                self.known_name("sequence")?;
-            } else if self.takes(&[NO]) {
-                self.parser.expect_one_of_keywords(&[MINVALUE, MAXVALUE, CYCLE])?;
-            } else {
-                self.parser.expect_token(&Token::RParen)?;
-                has_options = false;
-            }
-        }
-        let increment = increment.unwrap_or(1);
-        let bounds = match increment > 0 {
-            true => [least.unwrap_or(1), most.unwrap_or(i64::MAX)],
-            false => [least.unwrap_or(i64::MIN), most.unwrap_or(-1)],
-        };
-        let start = start.unwrap_or(bounds[usize::from(increment < 0)]);
-        if increment == 0 || !(bounds[0]..=bounds[1]).contains(&start) {
-            let message = "an identity needs an INCREMENT other than 0, and a START from MINVALUE to MAXVALUE";
-            return Err(Problem::Other(message.to_owned(), at));
-        }
-        Ok(Numbering { generated, start, increment, bounds })
-    }
-
-    pub(super) fn integer(&mut self) -> Result<i64, Problem> {
-        let sign = if self.parser.consume_token(&Token::Minus) { "-" } else { "" };
-        match format!("{sign}{}", self.parser.peek_token_ref().token).parse() {
-            Ok(number) => {
-                self.parser.advance_token();
-                Ok(number)
-            }
-            Err(_) => self.expected("an integer"),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! `DECLARE`, `FETCH`, `MOVE` and `CLOSE`. Cursors go forward, and end with their transaction.
+//! `DECLARE`, `FETCH`, `MOVE` and `CLOSE`. Cursors go forward.
 
 use sqlparser::keywords::Keyword::{
     ABSOLUTE, ALL, ASENSITIVE, BACKWARD, CLOSE, CURSOR, DECLARE, FETCH, FIRST, FOR, FORWARD, FROM,
-    HOLD, IN, INSENSITIVE, LAST, NEXT, NO, PRIOR, RELATIVE, SCROLL, WITHOUT,
+    HOLD, IN, INSENSITIVE, LAST, NEXT, NO, PRIOR, RELATIVE, SCROLL, WITH, WITHOUT,
 };
 use sqlparser::tokenizer::Token;
 
@@ -41,10 +41,11 @@ impl Reader<'_> {
         let name = self.cursor()?;
         while self.takes(&[NO, SCROLL]) || self.takes(&[INSENSITIVE]) || self.takes(&[ASENSITIVE]) {
         }
-        if self.takes(&[CURSOR, FOR]) || self.takes(&[CURSOR, WITHOUT, HOLD, FOR]) {
-            return Ok(Statement::Declare(name, self.query()?));
+        let is_held = self.takes(&[CURSOR, WITH, HOLD, FOR]);
+        if is_held || self.takes(&[CURSOR, FOR]) || self.takes(&[CURSOR, WITHOUT, HOLD, FOR]) {
+            return Ok(Statement::Declare { name, query: self.query()?, is_held });
         }
-        let message = "expected CURSOR FOR; BINARY, SCROLL and WITH HOLD are not supported";
+        let message = "expected CURSOR FOR; BINARY and SCROLL are not supported";
         Err(Problem::Unsupported(message.to_owned(), self.here()))
     }
 

@@ -2,8 +2,8 @@
 
 use sqlparser::keywords::Keyword::{
     self, ALL, ALTER, AUTHORIZATION, CASCADE, CREATE, DROP, EXISTS, FROM, GRANT, GROUP, IF, IN,
-    MATERIALIZED, NOT, ON, OWNER, PRIVILEGES, RESTRICT, REVOKE, ROLE, SCHEMA, SET, STREAM, TABLE,
-    TABLES, TO, VIEW, WITH,
+    MATERIALIZED, NOT, ON, OWNER, PRIVILEGES, RESTRICT, REVOKE, ROLE, SCHEMA, SEQUENCE, SEQUENCES,
+    SET, STREAM, TABLE, TABLES, TO, VIEW, WITH,
 };
 use sqlparser::tokenizer::Token;
 
@@ -13,7 +13,8 @@ use crate::grants::{
     CURRENT_USER, Destination, EVERYONE, Grant, Granted, Privileges, RoleChange, SchemaChange,
 };
 
-const KINDS: [(&[Keyword], Shown); 4] = [
+const KINDS: [(&[Keyword], Shown); 5] = [
+    (&[SEQUENCE], Shown::Table),
     (&[TABLE], Shown::Table),
     (&[STREAM], Shown::Stream),
     (&[VIEW], Shown::View),
@@ -97,6 +98,7 @@ impl Reader<'_> {
             let (on, names) = self.granted()?;
             let fitting = match on {
                 Granted::Relations | Granted::AllIn => Privileges::OF_RELATIONS,
+                Granted::Sequences | Granted::AllSequencesIn => Privileges::OF_SEQUENCES,
                 Granted::Schemas => Privileges::OF_SCHEMAS,
                 Granted::Snapshots => Privileges::SELECT,
             };
@@ -128,6 +130,10 @@ impl Reader<'_> {
             && matches!(self.parser.peek_nth_token_ref(1).token, Token::Word(_));
         Ok(if self.takes(&[ALL, TABLES, IN, SCHEMA]) {
             (Granted::AllIn, self.several(Self::schema_name)?)
+        } else if self.takes(&[ALL, SEQUENCES, IN, SCHEMA]) {
+            (Granted::AllSequencesIn, self.several(Self::schema_name)?)
+        } else if has_kind && self.takes(&[SEQUENCE]) {
+            (Granted::Sequences, self.several(|reader| reader.known_name("sequence"))?)
         } else if has_kind && self.takes(&[SCHEMA]) {
             (Granted::Schemas, self.several(Self::schema_name)?)
         } else if has_kind && self.takes_word("snapshot") {

@@ -7,6 +7,7 @@ use super::{NAME_BYTES, Problem, Reader, Statement, WithPart};
 use crate::catalog::{DATABASE, TEMPORARY, key_prefix};
 use crate::changes::{Change, Insert, NewTable};
 use crate::definitions::{NewStream, NewView};
+use crate::error::SqlError;
 use crate::grants::{Grant, Granted};
 use crate::syntax;
 
@@ -20,11 +21,14 @@ impl Statement {
             }
             Self::With(with) => {
                 let parts = with.changes.iter_mut().map(|(_, part)| part).chain([&mut with.main]);
-                parts.flat_map(|WithPart { statement, .. }| statement.names_mut()).collect()
+                let names = parts.flat_map(|WithPart { statement, .. }| statement.names_mut());
+                names.chain(with.matches.iter_mut().map(|matches| &mut matches.name)).collect()
             }
             Self::Truncate { names, .. }
+            | Self::Lock { names, .. }
+            | Self::DropSequence { names, .. }
             | Self::Drop { names, .. }
-            | Self::Grant(Grant { on: Granted::Relations, names, .. }) => {
+            | Self::Grant(Grant { on: Granted::Relations | Granted::Sequences, names, .. }) => {
                 names.iter_mut().collect()
             }
             Self::Change(Change { name, .. })
@@ -32,7 +36,9 @@ impl Statement {
             | Self::AlterTable { name, .. }
             | Self::CreateIndex { name, .. }
             | Self::Comment { name, .. }
-            | Self::CreateQuery { name, .. }
+            | Self::CreateSequence { name, .. }
+            | Self::AlterSequence { name, .. }
+            | Self::CreateQuery { name, is_temporary: false, .. }
             | Self::ShowCreate(_, name)
             | Self::Vacuum(Some(name))
             | Self::CreateStream(NewStream { name, .. })
@@ -46,6 +52,37 @@ impl Statement {
             | Self::Relocate { name, .. } => vec![name],
             _ => Vec::new(),
         }
+    }
+
+    /// The texts in which it can have [effects](crate::Effects). The values of an `UPDATE` come last.
+    pub fn texts_mut(&mut self) -> Vec<&mut String> {
+        match self {
+            Self::Insert(Insert { query, pieces, .. }) => {
+                let whole = query.as_mut().filter(|_| pieces.is_empty());
+                pieces.iter_mut().chain(whole).map(|query| &mut query.text).collect()
+            }
+            Self::Query(query)
+            | Self::Copy { query, .. }
+            | Self::CopyOut(query, _)
+            | Self::Declare { query, .. }
+            | Self::CreateTable(NewTable { query, .. }) => vec![&mut query.text],
+            Self::Change(Change { condition, assignments, .. }) => condition
+                .iter_mut()
+                .chain(assignments.iter_mut().flat_map(|set| &mut set.value))
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The name that a text such as `billing."Prices"` stands for.
+///
+/// # Errors
+/// If it is no name.
+pub fn relation_named(text: &str) -> Result<String, SqlError> {
+    match super::parse(&format!("VACUUM {text}")).as_deref() {
+        Ok([Statement::Vacuum(Some(name))]) => Ok(name.clone()),
+        _ => Err(SqlError::new(format!("'{text}' is no name of a sequence"), None)),
     }
 }
 

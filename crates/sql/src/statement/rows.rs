@@ -25,6 +25,10 @@ impl Reader<'_> {
     pub(super) fn about_rows(&mut self) -> Result<Option<Statement>, Problem> {
         let statement = if let Some(change) = self.change_of_rows()? {
             change
+        } else if self.takes_words("merge into") {
+            self.merge(None)?
+        } else if self.takes_word("lock") {
+            self.lock()?
         } else if self.takes(&[TRUNCATE]) {
             self.takes(&[TABLE]);
             let names = self.several(Self::only_table)?;
@@ -34,6 +38,22 @@ impl Reader<'_> {
             return self.about_transactions();
         };
         Ok(Some(statement))
+    }
+
+    /// The modes that let others change rows take no turn.
+    fn lock(&mut self) -> Result<Statement, Problem> {
+        self.takes(&[TABLE]);
+        let names = self.several(Self::only_table)?;
+        let weak = ["access share", "row share", "row exclusive", "share update exclusive"];
+        let strong = ["share", "share row exclusive", "exclusive", "access exclusive"];
+        let mode = weak
+            .into_iter()
+            .chain(strong)
+            .find(|mode| self.takes_words(&format!("in {mode} mode")));
+        let takes_turn =
+            !self.takes_word("nowait") && mode.is_none_or(|mode| strong.contains(&mode));
+        let keeps_rows = mode.is_none_or(|mode| strong.contains(&mode));
+        Ok(Statement::Lock { names, keeps_rows, takes_turn })
     }
 
     /// `INSERT`, `UPDATE` or `DELETE`, if that follows.
@@ -110,7 +130,7 @@ impl Reader<'_> {
     }
 
     /// The name of a table, and that by which the expressions know it.
-    fn target(&mut self) -> Result<(String, String), Problem> {
+    pub(super) fn target(&mut self) -> Result<(String, String), Problem> {
         let (schema, name) = (self.schema()?, self.known_word("table")?);
         let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword)
             && !(self.has_word(0, "overriding") && self.has_word(2, "value"));
@@ -125,13 +145,13 @@ impl Reader<'_> {
     fn insert(&mut self) -> Result<Insert, Problem> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
-        let overrides = self.takes_word("overriding");
-        if overrides && !(self.takes_word("system") && self.takes_word("value")) {
-            return self.expected("SYSTEM VALUE");
-        }
+        let (overrides, mut is_one_row) = (self.overrides()?, true);
         let (start, mut source) = (self.parser.peek_token_ref().span.start, None);
         let parse = |parser: &mut Parser<'_>| {
-            parser.parse_query().map(|query| source = source_of(&query, by_name))
+            parser.parse_query().map(|query| {
+                is_one_row = matches!(&*query.body, SetExpr::Values(list) if list.rows.len() == 1);
+                source = source_of(&query, by_name);
+            })
         };
         let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
         let whole_rows = source.zip(query.as_ref()).and_then(|((whole, has_alias), query)| {
@@ -160,9 +180,20 @@ impl Reader<'_> {
             query,
             pieces: self.pieces.to_vec(),
             whole_rows,
+            is_one_row: is_one_row && self.pieces.is_empty(),
             on_conflict,
             returning,
         })
+    }
+
+    /// Reads `OVERRIDING SYSTEM VALUE`, if that follows.
+    pub(super) fn overrides(&mut self) -> Result<bool, Problem> {
+        let overrides = self.takes_word("overriding");
+        if overrides && !self.takes_words("system value") {
+            self.expected("SYSTEM VALUE")
+        } else {
+            Ok(overrides)
+        }
     }
 
     fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
@@ -195,7 +226,7 @@ impl Reader<'_> {
         Ok(Change { name, alias, assignments, others, condition, returning })
     }
 
-    fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {
+    pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {
         self.parser.expect_keyword_is(SET)?;
         Ok(self.several(Self::assignment)?.concat())
     }

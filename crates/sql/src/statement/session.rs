@@ -2,8 +2,8 @@
 
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use sqlparser::keywords::Keyword::{
-    ALL, AS, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION, SET,
-    SHOW, TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
+    ALL, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION, SET, SHOW,
+    TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
 };
 use sqlparser::tokenizer::Token;
 
@@ -20,6 +20,13 @@ impl Reader<'_> {
             Statement::Discard(Discarded::Variables)
         } else if self.takes(&[RESET]) {
             Statement::Set(self.variable()?, Lifetime::Session)
+        } else if ["set", "set local", "set session"]
+            .iter()
+            .any(|set| self.takes_words(&format!("{set} transaction")))
+        {
+            self.transaction_modes(true)?
+        } else if self.takes_words("set session characteristics as transaction") {
+            self.transaction_modes(false)?
         } else if self.takes(&[SET, LOCAL]) {
             Statement::Set(self.assigned()?, Lifetime::Transaction)
         } else if self.takes(&[SET, SESSION]) || self.takes(&[SET]) {
@@ -66,24 +73,29 @@ impl Reader<'_> {
         Assigned::new(&name, None).map_err(|why| Problem::Unsupported(why.message, at))
     }
 
-    fn assigned(&mut self) -> Result<Assigned, Problem> {
-        let (at, is_zone) = (self.here(), self.parser.peek_keyword(TIME));
-        if self.takes_word("characteristics") && self.takes(&[AS, TRANSACTION])
-            || self.takes(&[TRANSACTION])
+    /// Those of one transaction, or of all later ones. Every level of isolation is serializable.
+    fn transaction_modes(&mut self, is_one: bool) -> Result<Statement, Problem> {
+        let (at, read_only) =
+            (self.here(), TransactionMode::AccessMode(TransactionAccessMode::ReadOnly));
+        let (name, value, lifetime) = match self
+            .parser
+            .parse_transaction_modes()?
+            .contains(&read_only)
         {
-            if self
-                .parser
-                .parse_transaction_modes()?
-                .contains(&TransactionMode::AccessMode(TransactionAccessMode::ReadOnly))
-            {
-                return Err(Problem::Unsupported(
-                    "SET … READ ONLY is not supported; write BEGIN READ ONLY".to_owned(),
-                    at,
-                ));
+            true if is_one => ("transaction_read_only", Some("on"), Lifetime::Transaction),
+            true => {
+                let message =
+                    "a session can't be READ ONLY; write BEGIN READ ONLY, or take a reader's token";
+                return Err(Problem::Unsupported(message.to_owned(), at));
             }
-            return Assigned::new("transaction_isolation", None)
-                .map_err(|why| Problem::Other(why.message, at));
-        }
+            false => ("transaction_isolation", None, Lifetime::Session),
+        };
+        let assigned = Assigned::new(name, value).map_err(|why| Problem::Other(why.message, at))?;
+        Ok(Statement::Set(assigned, lifetime))
+    }
+
+    fn assigned(&mut self) -> Result<Assigned, Problem> {
+        let is_zone = self.parser.peek_keyword(TIME);
         let reset = self.variable()?;
         if !(is_zone || self.takes(&[TO])) {
             self.parser.expect_token(&Token::Eq)?;

@@ -15,6 +15,7 @@ use super::{Problem, Reader, Statement};
 use crate::catalog;
 use crate::changes::{Assignment, NewTable, OnCommit, TableChange};
 use crate::definitions::Shown;
+use crate::effects::next_value_of;
 use crate::query::{Query, quoted};
 use crate::values::waits_for_locks;
 
@@ -44,16 +45,11 @@ impl Reader<'_> {
             } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
                 Statement::CreateTable(self.new_table(replaces, true)?)
             } else if let Some(replaces) = creates(&[VIEW]) {
-                let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
-                let (name, columns) = (self.new_name("view")?, self.column_names()?);
-                self.parser.expect_keyword_is(AS)?;
-                let (at, query) = (self.here(), self.query()?);
-                if waits_for_locks(&query.text) {
-                    let message =
-                        "a view locks no rows; write FOR UPDATE in the query that reads it";
-                    return Err(Problem::Unsupported(message.to_owned(), at));
-                }
-                Statement::CreateQuery { name, if_not_exists, replaces, columns, query }
+                self.new_plain_view(replaces, false)?
+            } else if let Some(replaces) =
+                creates(&[TEMP, VIEW]).or_else(|| creates(&[TEMPORARY, VIEW]))
+            {
+                self.new_plain_view(replaces, true)?
             } else if self.takes(&[ALTER, TABLE]) {
                 let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.only_table()?);
                 Statement::AlterTable {
@@ -94,6 +90,19 @@ impl Reader<'_> {
                 return Ok(None);
             },
         ))
+    }
+
+    fn new_plain_view(&mut self, replaces: bool, is_temporary: bool) -> Result<Statement, Problem> {
+        let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
+        let name = if is_temporary { self.word("view")? } else { self.new_name("view")? };
+        let columns = self.column_names()?;
+        self.parser.expect_keyword_is(AS)?;
+        let (at, query) = (self.here(), self.query()?);
+        if waits_for_locks(&query.text) {
+            let message = "a view locks no rows; write FOR UPDATE in the query that reads it";
+            return Err(Problem::Unsupported(message.to_owned(), at));
+        }
+        Ok(Statement::CreateQuery { name, is_temporary, if_not_exists, replaces, columns, query })
     }
 
     fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
@@ -234,13 +243,20 @@ impl Reader<'_> {
     }
 
     fn listed(&mut self, checks: &mut Vec<Check>) -> Result<Listed, Problem> {
-        let (name, mut later) = (self.parser.parse_identifier()?.value, Vec::new());
+        let (written, mut later) = (self.parser.parse_identifier()?, Vec::new());
+        // The dialect says whether a name without quotes keeps its case.
+        let alias = if written.quote_style.is_some() {
+            quoted(&written.value)
+        } else {
+            written.value.clone()
+        };
+        let name = written.value;
         let item = match self.serial(&name) {
             Some(identity) => {
                 later.push(identity);
-                null_of("bigint", &name)
+                null_of("bigint", &alias)
             }
-            None => null_of(&self.parser.parse_data_type()?.to_string(), &name),
+            None => null_of(&self.parser.parse_data_type()?.to_string(), &alias),
         };
         let mut constraints = Constraints::default();
         loop {
@@ -261,8 +277,13 @@ impl Reader<'_> {
             } else if self.parser.peek_keyword(DEFAULT) {
                 // As an option of a column, the expression ends before `NOT NULL`.
                 let option = self.fragment(Parser::parse_optional_column_option)?;
-                constraints.default =
-                    option.get("DEFAULT".len()..).map(|text| text.trim_start().to_owned());
+                let value = option.get("DEFAULT".len()..).map(|text| text.trim_start().to_owned());
+                match value.as_deref().and_then(next_value_of) {
+                    Some(_) => {
+                        later.push(TableChange::Default(Assignment { column: name.clone(), value }))
+                    }
+                    None => constraints.default = value,
+                }
             } else if !self.takes(&[NULL]) {
                 return Ok(Listed { name, item, constraints, later });
             }
@@ -298,12 +319,16 @@ impl Reader<'_> {
         let (if_not_exists, mut checks) = (self.takes(&[IF, NOT, EXISTS]), Vec::new());
         let Listed { name, item, mut constraints, mut later } = self.listed(&mut checks)?;
         // The rows get their numbers first.
-        if let Some(at) =
-            later.iter().position(|change| matches!(change, TableChange::AddIdentity { .. }))
-        {
+        if let Some(at) = later.iter().position(|change| {
+            matches!(change, TableChange::AddIdentity { .. } | TableChange::Default(_))
+        }) {
             later[..=at].rotate_right(1);
-            later.splice(1..1, constraints.key.take().map(|_| TableChange::AddKey(vec![name])));
-            constraints.not_null = false;
+            let not_null = std::mem::take(&mut constraints.not_null)
+                .then(|| TableChange::NotNull { column: name.clone(), is_set: true });
+            later.splice(
+                1..1,
+                constraints.key.take().map(|_| TableChange::AddKey(vec![name])).or(not_null),
+            );
         }
         Ok(TableChange::Add {
             query: without_rows(&item),
@@ -323,10 +348,13 @@ impl Reader<'_> {
             TableChange::Drop { column, if_exists, cascade: self.cascades() }
         } else if verb == RENAME {
             self.parser.expect_keyword_is(TO)?;
-            TableChange::RenameColumn { column, to: self.parser.parse_identifier()?.value }
+            let to = self.parser.parse_identifier()?;
+            TableChange::RenameColumn { column, is_quoted: to.quote_style.is_some(), to: to.value }
         } else if self.takes(&[TYPE]) || self.takes(&[SET, DATA, TYPE]) {
-            let query =
-                without_rows(&null_of(&self.parser.parse_data_type()?.to_string(), &column));
+            let query = without_rows(&null_of(
+                &self.parser.parse_data_type()?.to_string(),
+                &quoted(&column),
+            ));
             self.refuse(&[COLLATE], "texts are compared by their bytes")?;
             TableChange::Type {
                 query,
@@ -351,8 +379,8 @@ impl Reader<'_> {
 }
 
 /// An item of `SELECT` with a type and a name.
-fn null_of(ty: &str, name: &str) -> String {
-    format!("CAST(NULL AS {ty}) AS {}", quoted(name))
+fn null_of(ty: &str, alias: &str) -> String {
+    format!("CAST(NULL AS {ty}) AS {alias}")
 }
 
 fn without_rows(items: &str) -> Query {

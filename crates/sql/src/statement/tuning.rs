@@ -3,7 +3,8 @@
 use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword::{
     ALTER, ANALYZE, COLUMN, COMMENT, CONCURRENTLY, CREATE, DROP, EXISTS, IF, INCLUDE, INDEX, IS,
-    NOT, NULL, ON, RENAME, SET, TABLE, TABLESPACE, TO, UNIQUE, USING, VERBOSE, VIEW, WHERE, WITH,
+    NOT, NULL, ON, RENAME, SEQUENCE, SET, TABLE, TABLESPACE, TO, UNIQUE, USING, VERBOSE, VIEW,
+    WHERE, WITH,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -11,7 +12,7 @@ use sqlparser::tokenizer::Token;
 use super::{Problem, Reader, Statement};
 use crate::catalog::key_prefix;
 use crate::constraints::{IndexKind, NewIndex};
-use crate::query::{Query, quoted};
+use crate::query::{Query, quoted, quoted_key};
 
 /// How the names of PostgreSQL's storage parameters begin.
 const STORAGE: [&str; 8] = [
@@ -99,18 +100,14 @@ impl Reader<'_> {
 
     fn comment(&mut self) -> Result<Statement, Problem> {
         let at = self.here();
-        let (name, column) = match self.parser.parse_one_of_keywords(&[TABLE, VIEW, COLUMN]) {
-            Some(COLUMN) => {
-                let mut parts = self.name_parts()?;
-                let (Some(column), Some(table)) = (parts.pop(), parts.pop()) else {
-                    return Err(Problem::Other("write the table before the column".to_owned(), at));
-                };
-                let schema = parts.pop().map(|schema| key_prefix(&schema)).unwrap_or_default();
-                (schema + &crate::syntax::catalog_key(&table), Some(column))
-            }
+        let (name, column) = match self
+            .parser
+            .parse_one_of_keywords(&[TABLE, VIEW, SEQUENCE, COLUMN])
+        {
+            Some(COLUMN) => self.column_of_table().map(|(table, column)| (table, Some(column)))?,
             Some(_) => (self.known_name("table")?, None),
             None => {
-                let message = "COMMENT ON takes a TABLE, a VIEW or a COLUMN";
+                let message = "COMMENT ON takes a TABLE, a VIEW, a SEQUENCE or a COLUMN";
                 return Err(Problem::Unsupported(message.to_owned(), at));
             }
         };
@@ -124,6 +121,16 @@ impl Reader<'_> {
             _ => self.parser.parse_literal_string()?,
         };
         Ok(Statement::Comment { name, column, text: (!text.is_empty()).then_some(text) })
+    }
+
+    /// `table.column`, maybe behind a schema.
+    pub(super) fn column_of_table(&mut self) -> Result<(String, String), Problem> {
+        let (at, mut parts) = (self.here(), self.name_parts()?);
+        let (Some(column), Some(table)) = (parts.pop(), parts.pop()) else {
+            return Err(Problem::Other("write the table before the column".to_owned(), at));
+        };
+        let schema = parts.pop().map(|schema| key_prefix(&schema)).unwrap_or_default();
+        Ok((schema + &crate::syntax::catalog_key(&table), column))
     }
 
     /// Names with periods between them.
@@ -193,10 +200,7 @@ impl Reader<'_> {
 }
 
 fn selecting(values: Vec<String>, table: &str) -> Query {
-    let table = match table.split_once('.').filter(|_| !table.contains(':')) {
-        Some((schema, name)) => format!("{}.{}", quoted(schema), quoted(name)),
-        None => quoted(table),
-    };
+    let table = quoted_key(table);
     let list = if values.is_empty() { "*".to_owned() } else { values.join(", ") };
     Query::generated(format!("SELECT {list} FROM {table}"))
 }

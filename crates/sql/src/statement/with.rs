@@ -30,6 +30,9 @@ impl Reader<'_> {
         }
         let (is_recursive, items) = (self.takes(&[RECURSIVE]), self.several(Self::item)?);
         let only_reads = items.iter().all(|item| item.change.is_none());
+        if only_reads && self.takes_words("merge into") {
+            return self.merge(clause_of(&items, is_recursive)).map(Some);
+        }
         let main = match self.change_of_rows()? {
             Some(Statement::Insert(insert)) if only_reads && !may_have_subqueries(&insert) => {
                 // As a plain `INSERT` it can be a load, which outlasts its client.
@@ -55,7 +58,12 @@ impl Reader<'_> {
             let part = part_of(item.change.clone()?, visible, is_recursive);
             Some((item.name.clone(), part))
         });
-        let with = With { changes: changes.collect(), main: part_of(main, &items, is_recursive) };
+        let with = With {
+            changes: changes.collect(),
+            main: part_of(main, &items, is_recursive),
+            is_merge: false,
+            matches: None,
+        };
         Ok(Some(Statement::With(Box::new(with))))
     }
 

@@ -40,6 +40,30 @@ impl Interval {
             .map_or_else(|| of_words(text), |span| of_words(span).map(Self::negated))
     }
 
+    /// Whether a text names one unit twice, as `1 day 1 day` does.
+    pub fn repeats_unit(text: &str) -> bool {
+        let (text, mut seen) =
+            (text.trim().to_ascii_lowercase(), std::collections::BTreeSet::new());
+        let words = text.split(|c: char| !c.is_alphabetic()).filter(|_| !text.starts_with('p'));
+        words.filter_map(unit_named).any(|at| !seen.insert(at))
+    }
+
+    /// Writes it with the designators of ISO 8601, as in `P1DT2H`.
+    pub fn write_iso(self, out: &mut Vec<u8>) {
+        let part =
+            |count: i128, unit| if count == 0 { String::new() } else { format!("{count}{unit}") };
+        let days = [(self.months / 12, 'Y'), (self.months % 12, 'M'), (self.days, 'D')];
+        let days = days.map(|(count, unit)| part(count.into(), unit)).concat();
+        let mut clock = part(self.nanos / HOUR, 'H') + &part(self.nanos % HOUR / MINUTE, 'M');
+        let (nanos, second) = (self.nanos % MINUTE, MINUTE / 60);
+        if nanos != 0 || days.is_empty() && clock.is_empty() {
+            let sign = if nanos < 0 { "-" } else { "" };
+            let seconds = format!("{sign}{}.{:09}", nanos.abs() / second, nanos.abs() % second);
+            clock += &format!("{}S", seconds.trim_end_matches('0').trim_end_matches('.'));
+        }
+        out.extend(format!("P{days}{}{clock}", if clock.is_empty() { "" } else { "T" }).bytes());
+    }
+
     pub fn write(self, out: &mut Vec<u8>) {
         let (start, mut follows_negative) = (out.len(), false);
         let mut begin = |is_negative: bool, out: &mut Vec<u8>| {
@@ -119,9 +143,14 @@ fn of_clock(text: &str) -> Option<Interval> {
         .filter(|_| minutes < 60 && nanos <= MINUTE)
 }
 
-fn of_unit(count: &str, unit: &str) -> Option<Interval> {
+/// The place of a unit among all.
+fn unit_named(unit: &str) -> Option<usize> {
     let is_named = |name| unit == name || unit.strip_suffix('s') == Some(name);
-    let (_, size) = UNITS.iter().find(|(names, _)| names.split(' ').any(is_named))?;
+    UNITS.iter().position(|(names, _)| names.split(' ').any(is_named))
+}
+
+fn of_unit(count: &str, unit: &str) -> Option<Interval> {
+    let (_, size) = &UNITS[unit_named(unit)?];
     let count = Numeric::parse(count.as_bytes()).ok()?;
     let times = |factor| {
         count.times(Numeric::of_decimal(factor, 0))?.rounded(Rounding::Even, 0)?.to_decimal(0)

@@ -1,18 +1,32 @@
 //! The functions with which clients read `pg_catalog`.
 
 use cortado_types::ObjectKind::{Constraint, Relation, Role};
+use cortado_types::Type::{Bool, Int, Text};
+use cortado_types::interval::Interval;
 use cortado_types::{Element, Item, Type, array, postgres};
 
 use crate::call::{exactly, optional};
 use crate::kernels::rowwise::{or_null, value};
 use crate::registry::entry::{Entry, bound, rowwise};
-use crate::signature::Param::Of;
+use crate::signature::Param::{self, Of};
 use crate::signature::{BOOL, INT, INTS, TEXT};
 
-/// There are no shared comments, named sequences, partitions, triggers, rules, statistics or routines.
-const ABOUT_NOTHING: &str = "shobj_description pg_get_serial_sequence pg_get_partkeydef \
+/// There are no shared comments, partitions, triggers, rules, statistics or routines.
+const ABOUT_NOTHING: &str = "shobj_description pg_get_partkeydef \
     pg_get_partition_constraintdef pg_get_triggerdef pg_get_ruledef pg_get_statisticsobjdef_columns pg_get_function_result \
-    pg_get_function_arguments pg_tablespace_location";
+    pg_get_function_arguments pg_get_function_identity_arguments pg_get_functiondef pg_tablespace_location";
+
+const PRIVILEGED: &str = "has_table_privilege has_sequence_privilege has_column_privilege has_any_column_privilege \
+    has_schema_privilege";
+const TEXTS: Param = Of(Type::Array(Element::Text));
+
+/// The names or the values of options such as `a=1`.
+fn option_parts<'o>(options: impl Iterator<Item = Option<Item<'o>>>, part: usize) -> Vec<u8> {
+    let of = |option: Item<'_>| {
+        Some(String::from_utf8_lossy(option.bytes()).splitn(2, '=').nth(part)?.to_owned())
+    };
+    array::of(options.map(|option| of(option?)))
+}
 
 pub(super) static ENTRIES: &[Entry] = &[
     bound("pg_typeof", |c, name, args| c.type_of(exactly(name, args)?)),
@@ -39,7 +53,20 @@ pub(super) static ENTRIES: &[Entry] = &[
     bound("pg_table_size pg_relation_size pg_total_relation_size", |c, name, args| {
         c.size(name, exactly(name, args)?)
     }),
-    bound("set_config", |c, name, args| c.unchanged_setting(name, exactly(name, args)?)),
+    bound("pg_get_serial_sequence", |c, name, args| c.owned_sequence(name, exactly(name, args)?)),
+    bound("pg_my_temp_schema", |c, name, args| c.temporary_schema(name, exactly(name, args)?)),
+    bound("acldefault", |c, name, args| c.default_acl(name, exactly(name, args)?)),
+    bound(PRIVILEGED, |c, name, args| c.has_privilege(name, args)),
+    bound("set_config", |c, name, args| c.performed(name, args, &[Text, Text, Bool], Text)),
+    bound("nextval currval lastval setval", |c, name, args| {
+        c.performed(name, args, &[Text, Int, Bool], Int)
+    }),
+    bound("pg_advisory_lock pg_advisory_unlock_all", |c, name, args| {
+        c.performed(name, args, &[Int; 2], Text)
+    }),
+    bound("pg_try_advisory_lock pg_advisory_unlock", |c, name, args| {
+        c.performed(name, args, &[Int; 2], Bool)
+    }),
     bound(ABOUT_NOTHING, |c, _, args| c.arguments(args).map(|_| c.null(Type::Text))),
     rowwise("format_type", &[INT, INT], TEXT, |r| {
         value(postgres::format_type(r.number(0) as u32, r.number(1) as i32))
@@ -76,6 +103,37 @@ pub(super) static ENTRIES: &[Entry] = &[
         value(postgres::named_oid(r.number(0), name.bytes()))
     })
     .nulls_from(1)
+    .internal(),
+    rowwise("named_types", &[INTS], Of(Type::Array(Element::NamedOid)), |r| {
+        let named =
+            |oid| postgres::named_oid(oid, postgres::format_type(oid as u32, -1).as_bytes());
+        value(array::of(
+            r.items(0)
+                .map(|item| if let Item::Number(oid) = item? { Some(named(oid)) } else { None }),
+        ))
+    })
+    .internal(),
+    rowwise("column_key", &[INT, TEXT], TEXT, |r| value(format!("{} {}", r.number(0), r.text(1))))
+        .internal(),
+    rowwise("owners_acl", &[TEXT, TEXT], TEXTS, |r| {
+        let letters = match r.text(0) {
+            "r" => "arwdDxt",
+            "s" => "rwU",
+            "n" => "UC",
+            _ => "U",
+        };
+        value(array::of([Some(postgres::acl_item(r.text(1), letters, r.text(1)))]))
+    })
+    .internal(),
+    rowwise("option_names", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 0))).internal(),
+    rowwise("option_values", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 1))).internal(),
+    rowwise("without_blanks", &[TEXT], TEXT, |r| value(r.text(0).trim_end_matches(' '))).internal(),
+    rowwise("rounded_interval", &[Of(Type::Interval), INT], Of(Type::Interval), |r| {
+        let (whole, unit) = (Interval::decode(r.bytes(0))?, 10_i128.pow(9 - r.number(1) as u32));
+        let nanos = (whole.nanos + whole.nanos.signum() * unit / 2) / unit * unit;
+        value(Interval { nanos, ..whole }.encode()?)
+    })
+    .fallible()
     .internal(),
     rowwise("index_column", &[TEXT, INT], TEXT, |r| {
         let Ok(at) = usize::try_from(r.number(1) - 1) else { return value(r.text(0)) };

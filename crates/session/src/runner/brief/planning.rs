@@ -196,6 +196,9 @@ impl Run<'_> {
         match found.kind {
             ObjectKind::Table => {
                 let table = self.txn.table(found.id, &Keys::NONE).await?;
+                if table.extras.numbering.is_some() {
+                    return Ok(false);
+                }
                 let stored = self.cx.original(table.id).unwrap_or(&table).stored();
                 to.stored.insert(key.to_owned(), shape_of(key, &stored));
                 sources.catalog.stored.insert(key.to_owned(), stored);

@@ -1,9 +1,11 @@
 //! `SHOW CREATE`: the statement that makes something again.
 
+use std::collections::BTreeMap;
+
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Check, Choice, IndexKind, NamedQuery, OnCommit, Privileges, Query, Settings, Shown, SqlState,
-    StoredColumn, quoted,
+    Check, Choice, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query,
+    Settings, Shown, SqlState, StoredColumn, quoted,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -32,7 +34,8 @@ pub(crate) async fn show_create(
             let table = run.txn.table(object.id, &Keys::NONE).await?;
             let (settings, all) = (run.cx.env.variables.settings(), table.columns.iter());
             for column in all.filter(|column| {
-                column.constraints.default.is_some() && column.constraints.settings != settings
+                column.constraints.default.is_some()
+                    && !column.constraints.settings.is_set_like(&settings)
             }) {
                 let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
                 run.cx.note(&format!("the default of the column '{name}' was made after {needed}"));
@@ -45,7 +48,16 @@ pub(crate) async fn show_create(
                     key.clause(&quoted_parts(&parent.name), [&table.columns, &parent.columns]);
                 foreign.push(format!("CONSTRAINT {} {clause}", quoted(&key.name)));
             }
-            Some(table_text(&table, &settings, foreign))
+            Some(match table.extras.numbering {
+                Some(numbering) => {
+                    format!("CREATE SEQUENCE {} {}", quoted_parts(&table.name), numbering.clauses())
+                        .trim_end()
+                        .to_owned()
+                }
+                None => {
+                    table_text(&table, &settings, foreign, &numbering_clauses(run, &table).await?)
+                }
+            })
         }
         (Shown::View, Some(object)) if object.kind == ObjectKind::View => {
             Some(plain_view_text(run, &object).await?)
@@ -131,26 +143,54 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
 }
 
 fn warn_of_settings(cx: StatementContext<'_>, of_view: &Settings) {
-    if *of_view != cx.env.variables.settings() {
+    if !of_view.is_set_like(&cx.env.variables.settings()) {
         cx.warn(&format!("the statement needs {}", statements_of(of_view)));
     }
 }
 
 fn note_check_settings(cx: StatementContext<'_>, checks: &[Check]) {
-    for check in checks.iter().filter(|check| check.settings != cx.env.variables.settings()) {
+    for check in
+        checks.iter().filter(|check| !check.settings.is_set_like(&cx.env.variables.settings()))
+    {
         let (name, needed) = (&check.name, statements_of(&check.settings));
         cx.note(&format!("the constraint '{name}' was made after {needed}"));
     }
 }
 
-fn statements_of(Settings { dialect, zone }: &Settings) -> String {
+fn statements_of(Settings { dialect, zone, .. }: &Settings) -> String {
     let (dialect, zone) = (format!("{dialect:?}").to_lowercase(), zone.as_deref().unwrap_or("UTC"));
     format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
 }
 
-fn table_text(table: &Table, settings: &Settings, foreign_keys: Vec<String>) -> String {
+/// By their places, what follows the types of the columns that take numbers.
+async fn numbering_clauses(
+    run: &mut Run<'_>,
+    table: &Table,
+) -> Result<BTreeMap<usize, String>, Error> {
+    let mut all = BTreeMap::new();
+    for Identity { column, generated, sequence } in table.extras.identities.iter().copied() {
+        let Some(sequence) = run.txn.linked_table(sequence).await? else { continue };
+        let when = if generated == Generated::Always { "ALWAYS" } else { "BY DEFAULT" };
+        let clause = match sequence.extras.numbering.map(Numbering::clauses).unwrap_or_default() {
+            _ if !table.extras.owned.contains(&(column, sequence.id)) => {
+                format!(" DEFAULT nextval('{}')", sequence.name)
+            }
+            none if none.is_empty() => format!(" GENERATED {when} AS IDENTITY"),
+            options => format!(" GENERATED {when} AS IDENTITY ({options})"),
+        };
+        all.insert(column, clause);
+    }
+    Ok(all)
+}
+
+fn table_text(
+    table: &Table,
+    settings: &Settings,
+    foreign_keys: Vec<String>,
+    numbered: &BTreeMap<usize, String>,
+) -> String {
     let column = |(at, column): (usize, &StoredColumn)| {
-        let identity = table.extras.identity(at).map(Identity::clause).unwrap_or_default();
+        let identity = numbered.get(&at).map_or("", String::as_str);
         let not_null = if column.constraints.not_null { " NOT NULL" } else { "" };
         let default = column.constraints.default.as_ref();
         let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();

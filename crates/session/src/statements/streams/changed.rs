@@ -196,7 +196,7 @@ impl ChangedStream {
     ) -> Result<Answer, Error> {
         let Self { stream, validator, mut lines, earlier, returned, checked_at_ms } = self;
         let rows = match returned.map(|returned| into_table(run, &stream.name, returned)) {
-            Some(table) => returned_rows(run, &table, &table.content.parts).await?,
+            Some(table) => returned_rows(run, &table, &table.content.parts, None).await?,
             None => None,
         };
         let answer = rows.unwrap_or_else(|| answer(stream.name.clone(), lines.events - earlier));

@@ -2,22 +2,26 @@
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Assignment, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange, quoted,
-    respelled,
+    Assignment, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange,
+    next_value_of, quoted, respelled,
 };
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Object, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
 use super::constraints::{
-    add_foreign_key, add_identity, add_index, after_rewrite, drop_constraint, drop_identity,
-    drop_of_column, is_in_text, rename_constraint,
+    add_foreign_key, add_index, after_rewrite, drop_constraint, drop_of_column, is_in_text,
+    name_key, rename_constraint,
 };
-use super::identity::{STAGED, numbers, restart};
+use super::identity::{
+    STAGED, add_identity, default_to_sequence, drop_sequences_of, numbers, stop_numbering,
+};
 use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
 use crate::runner::writes::warn_of_values;
 use crate::statements::checks::{add_checks, drop_check, no_constraint};
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::statements::relocation::follow;
+use crate::statements::sequences::renumber;
 use crate::tables::{Step, Table};
 use crate::work::{PLAN, unrounded};
 use crate::{Answer, Kind, Run, StatementContext};
@@ -39,7 +43,10 @@ pub(crate) async fn alter_table(
             run.txn.resolve(name).await?.filter(|found| found.kind == ObjectKind::View)
     {
         run.txn.check_definer((&view).into(), false).await?;
-        let name = claim_renamed(run, &view, to).await?;
+        let name = match run.txn.temporary().get(view.id) {
+            Some(_) => check_free_temporary(run.txn, to).map(|()| to.clone())?,
+            None => claim_renamed(run, &view, to).await?,
+        };
         let view = run.txn.object(view.id, &Keys::NONE).await?;
         run.txn.catalog().await?.put(Object { name: name.clone(), ..view });
         return Ok(Answer::AlteredView(name));
@@ -110,7 +117,14 @@ async fn apply_change(
             if !constraints.are_none() || !checks.is_empty() {
                 rewrite(run, table, table.copy(true)).await?;
             }
-            Box::pin(apply_changes(run, table, later)).await?;
+            let (first, rest) =
+                later.split_at(usize::from(matches!(later.first(), Some(TableChange::Default(_)))));
+            Box::pin(apply_changes(run, table, first)).await?;
+            let at = table.columns.len() - 1;
+            if let Some(identity) = table.extras.identity(at).copied() {
+                number_rows(run, table, at, identity.sequence, false).await?;
+            }
+            Box::pin(apply_changes(run, table, rest)).await?;
         }
         TableChange::Drop { column, if_exists: true, .. } if table.place(column).is_err() => {
             run.cx.note(&format!("there is no column '{column}'"));
@@ -120,12 +134,23 @@ async fn apply_change(
             drop_of_column(run, table, at, *cascade).await?;
             drop_column(run.cx, table, at)?;
         }
-        TableChange::RenameColumn { column, to } => rename_column(run.cx, table, column, to)?,
+        TableChange::RenameColumn { column, to, is_quoted } => {
+            let keeps_case = *is_quoted || !run.cx.env.variables.settings().is_revised;
+            rename_column(
+                run.cx,
+                table,
+                column,
+                &if keeps_case { to.clone() } else { to.to_lowercase() },
+            )?;
+        }
         TableChange::Rename(to) if table.temporary.is_some() => {
             check_free_temporary(run.txn, to)?;
             table.name.clone_from(to);
         }
         TableChange::Rename(to) => {
+            if run.cx.env.variables.settings().is_revised {
+                table.extras.key_name = table.key_name();
+            }
             table.name = claim_renamed(run, &table.object(), to).await?;
         }
         TableChange::AddKey(columns) => {
@@ -134,6 +159,7 @@ async fn apply_change(
                 let own = constraints_of(table, column)?;
                 (own.key, own.not_null) = (Some(place), true);
             }
+            name_key(run, table).await?;
             rewrite(run, table, table.copy(false)).await?;
         }
         TableChange::AddCheck(check) => {
@@ -155,7 +181,7 @@ async fn apply_change(
             }
         }
         TableChange::Type { query, using } => retype(run, table, query, using.as_deref()).await?,
-        TableChange::AddIdentity { column, numbering, is_new } => {
+        TableChange::AddIdentity { column, generated, options, is_new } => {
             let at = table.place(column)?;
             if !is_new && !table.columns[at].constraints.not_null {
                 let message = format!(
@@ -163,42 +189,47 @@ async fn apply_change(
                 );
                 return Err(Error::coded(SqlState::WRONG_STATE, message));
             }
-            let (before, identity) =
-                (table.clone(), add_identity(run, table, at, *numbering).await?);
-            table.columns[at].constraints.not_null = true;
-            if *is_new {
-                let values =
-                    [(at, numbers(run, table, &identity, table.stored().rows(), "").await?)];
-                rewrite(run, table, table.filled_from(&before, STAGED, &values)).await?;
+            let sequence = add_identity(run, table, at, (*generated, options)).await?;
+            match is_new {
+                true => number_rows(run, table, at, sequence, true).await?,
+                false => table.columns[at].constraints.not_null = true,
             }
         }
         TableChange::DropIdentity { column, if_exists } => match identity_of(table, column) {
             Err(error) if *if_exists && error.code() == SqlState::WRONG_STATE => {
                 run.cx.note(&error.to_string())
             }
-            found => drop_identity(run, table, table.extras.identities[found?].column).await?,
+            found => {
+                drop_sequences_of(run, table, table.extras.identities[found?].column, false).await?
+            }
         },
         TableChange::SetGenerated(column, generated) => {
             let at = identity_of(table, column)?;
-            table.extras.identities[at].numbering.generated = *generated;
+            table.extras.identities[at].generated = *generated;
         }
-        TableChange::Restart(column, first) => {
-            restart(run, table, identity_of(table, column)?, *first).await?
+        TableChange::Renumber(column, options) => {
+            renumber(run, table.extras.identities[identity_of(table, column)?].sequence, options)
+                .await?
         }
         TableChange::Tuning => {}
         TableChange::Default(Assignment { column, value }) => {
             let at = table.place(column)?;
-            match table.extras.identity(at).map(|own| own.numbering.generated) {
-                Some(Generated::Serial) => drop_identity(run, table, at).await?,
+            match table.extras.identity(at).map(|own| own.generated) {
+                Some(Generated::Serial) => stop_numbering(run, table, at).await?,
                 Some(_) => return Err(is_identity(column)),
                 None => {}
             }
-            let own = constraints_of(table, column)?;
-            *own = with_settings(run.cx, Constraints { default: value.clone(), ..own.clone() });
+            let (own, sequence) =
+                (constraints_of(table, column)?, value.as_deref().and_then(next_value_of));
+            let default = value.clone().filter(|_| sequence.is_none());
+            *own = with_settings(run.cx, Constraints { default, ..own.clone() });
+            if let Some(sequence) = sequence {
+                default_to_sequence(run, table, at, &sequence).await?;
+            }
         }
         TableChange::NotNull { column, is_set } => {
             let identity = table.extras.identity(table.place(column)?);
-            if !is_set && identity.is_some_and(|own| own.numbering.generated != Generated::Serial) {
+            if !is_set && identity.is_some_and(|own| own.generated != Generated::Serial) {
                 return Err(is_identity(column));
             }
             let own = constraints_of(table, column)?;
@@ -215,6 +246,20 @@ async fn apply_change(
     Ok(())
 }
 
+/// Gives all rows the next numbers in a new column.
+async fn number_rows(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    column: usize,
+    sequence: JobId,
+    not_null: bool,
+) -> Result<(), Error> {
+    let (before, rows) = (table.clone(), table.stored().rows());
+    table.columns[column].constraints.not_null |= not_null;
+    let values = [(column, numbers(run, sequence, rows, "").await?)];
+    rewrite(run, table, table.filled_from(&before, STAGED, &values)).await
+}
+
 fn is_identity(column: &str) -> Error {
     Error::coded(
         SqlState::SYNTAX,
@@ -225,7 +270,11 @@ fn is_identity(column: &str) -> Error {
 /// The index of a column's identity.
 fn identity_of(table: &Table, column: &str) -> Result<usize, Error> {
     let at = table.place(column)?;
-    let found = table.extras.identities.iter().position(|own| own.column == at);
+    let found = table
+        .extras
+        .identities
+        .iter()
+        .position(|own| own.column == at && own.generated != Generated::Serial);
     found.ok_or_else(|| {
         Error::coded(SqlState::WRONG_STATE, format!("the column '{column}' is no identity"))
     })

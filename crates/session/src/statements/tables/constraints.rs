@@ -1,28 +1,27 @@
-//! Adds, renames and drops indexes, foreign keys and identities. The caller writes the table.
+//! Adds, renames and drops indexes and foreign keys. The caller writes the table.
 
-use cortado_engine::Type;
 use cortado_engine::sql::{
-    Constraints, IndexKind, NewForeignKey, NewIndex, Numbering, SqlState, StoredColumn, key_of,
+    Constraints, IndexKind, NewForeignKey, NewIndex, SqlState, StoredColumn, key_of,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
-use super::identity::new_counter;
+use super::identity::drop_sequences_of;
 use super::integrity::{check_all_rows, keyed_by, update_index};
 use crate::names::undefined;
 use crate::statements::plain_views::may_see;
 use crate::tables::Table;
 use crate::tables::delta::Delta;
-use crate::tables::extras::{ForeignKey, Identity, Index, are_same_columns, companion_name};
-use crate::transaction::links::dropped_key;
+use crate::tables::extras::{ForeignKey, Index, are_same_columns, companion_name};
+use crate::transaction::links::dropped_with;
 use crate::{Kind, Run};
 
 /// Most indexes, foreign keys and identities of a table.
 const MOST: usize = 256;
 
 /// A companion without rows, which the transaction does not have yet.
-pub(super) async fn new_companion(
+async fn new_companion(
     run: &mut Run<'_>,
     table: &Table,
     columns: Vec<StoredColumn>,
@@ -34,7 +33,7 @@ pub(super) async fn new_companion(
 }
 
 /// Checks that a table can get another constraint. Unfinished loads would escape it, so they are given up.
-async fn admit(run: &mut Run<'_>, table: &Table, what: &str) -> Result<(), Error> {
+pub(super) async fn admit(run: &mut Run<'_>, table: &Table, what: &str) -> Result<(), Error> {
     run.require_protocol_25(what).await?;
     run.txn.catalog().await?.write(table, &Keys::NONE).ends_loads = true;
     check_count(table)
@@ -78,13 +77,9 @@ pub(crate) async fn taken_names(run: &mut Run<'_>, table: &Table) -> Result<Vec<
                 && schema_of(&other.name) == schema
                 && (schema.is_some() || other.owner == table.owner)
         });
-        all.extend(
-            others
-                .await?
-                .into_iter()
-                .flat_map(|(_, extras)| extras.indexes)
-                .map(|index| index.name),
-        );
+        all.extend(others.await?.into_iter().flat_map(|(_, extras)| {
+            extras.indexes.into_iter().map(|index| index.name).chain(extras.key_name)
+        }));
     }
     Ok(all)
 }
@@ -114,6 +109,19 @@ fn choose_name(
         format!("{}{end}", &stem[..stem.floor_char_boundary(63 - end.len())])
     };
     (0..=taken.len()).map(numbered).find(|name| !taken.contains(name)).ok_or_else(Error::unexpected)
+}
+
+/// Gives a new primary key another name if that of a renamed table has its usual one.
+pub(super) async fn name_key(run: &mut Run<'_>, table: &mut Table) -> Result<(), Error> {
+    let Some(usual) = table.key_name().filter(|_| run.cx.env.variables.settings().is_revised)
+    else {
+        return Ok(());
+    };
+    let taken = taken_names(run, table).await?;
+    if taken.iter().filter(|name| **name == usual).count() > 1 {
+        table.extras.key_name = Some(choose_name(None, (table, &[], "pkey"), &taken)?);
+    }
+    Ok(())
 }
 
 pub(crate) async fn add_index(
@@ -263,51 +271,6 @@ pub(super) async fn after_rewrite(
     Ok(())
 }
 
-/// Returns the identity that a column gets.
-pub(super) async fn add_identity(
-    run: &mut Run<'_>,
-    table: &mut Table,
-    column: usize,
-    numbering: Numbering,
-) -> Result<Identity, Error> {
-    admit(run, table, "a serial or an identity column").await?;
-    let own = &table.columns[column];
-    if own.ty != Type::Int {
-        return Err(Error::coded(
-            SqlState::INVALID_ARGUMENT,
-            format!("the identity column '{}' needs an integer type", own.name),
-        ));
-    }
-    if own.constraints.default.is_some() || table.extras.identity(column).is_some() {
-        return Err(Error::coded(
-            SqlState::WRONG_STATE,
-            format!("the column '{}' has a default or an identity already", own.name),
-        ));
-    }
-    let identity = Identity {
-        column,
-        numbering,
-        first: numbering.start,
-        counter: new_counter(run, table).await?,
-    };
-    table.extras.identities.push(identity);
-    Ok(identity)
-}
-
-pub(super) async fn drop_identity(
-    run: &mut Run<'_>,
-    table: &mut Table,
-    column: usize,
-) -> Result<(), Error> {
-    let catalog = run.txn.catalog().await?;
-    table
-        .extras
-        .identities
-        .extract_if(.., |own| own.column == column)
-        .for_each(|own| catalog.remove(own.counter));
-    Ok(())
-}
-
 /// Drops the primary key, a unique constraint or a foreign key. Returns whether one has the name.
 pub(super) async fn drop_constraint(
     run: &mut Run<'_>,
@@ -350,7 +313,7 @@ pub(super) async fn drop_of_column(
     gone.extend(drop_foreign_keys(run, table, |key| key.columns.contains(&at)).await?);
     gone.iter().for_each(|own| run.cx.note(&format!("'{own}' is dropped with the column")));
     table.extras.comments.remove(&(at as u16 + 1));
-    drop_identity(run, table, at).await?;
+    drop_sequences_of(run, table, at, cascade).await?;
     release_keys(run, table, &format!("the column '{name}'"), cascade).await
 }
 
@@ -386,7 +349,7 @@ async fn drop_foreign_keys(
         }
         match *parent == table.id {
             true => _ = table.extras.referrers.remove(parent),
-            false => run.txn.forget_referrer(*parent, table.id).await?,
+            false => run.txn.set_referrer(*parent, table.id, false).await?,
         }
     }
     Ok(dropped.into_iter().map(|key| key.name).collect())
@@ -409,7 +372,12 @@ pub(crate) async fn release_keys(
             key.table == table.id && !keys.iter().any(|own| are_same_columns(own, &key.referenced))
         };
         for name in drop_foreign_keys(run, &mut child, is_loose).await? {
-            run.cx.note(&dropped_key(&name, &child.name, needed, cascade)?);
+            run.cx.note(&dropped_with(
+                &format!("the foreign key \"{name}\""),
+                &child.name,
+                needed,
+                cascade,
+            )?);
             run.txn.catalog().await?.write(&child, &Keys::NONE);
         }
     }

@@ -1,22 +1,21 @@
-//! Gives new rows the numbers of `serial` and identity columns.
-//!
-//! A statement takes its numbers in a commit of their own, so writers never conflict over them, and a failure leaves a gap.
-//! A statement that runs again gets the same numbers.
+//! The columns that take the numbers of a sequence: `serial`, identities, and defaults that call `nextval`.
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Generated, Insert, OnCommit, ROW_COLUMN, SqlState, StoredColumn, quoted,
+    Generated, Insert, OnCommit, ROW_COLUMN, SequenceOptions, SqlState, quoted, relation_named,
 };
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Keys;
+use cortado_protocol::catalog::{Keys, schema_of};
 use cortado_sdk::Error;
 
-use super::constraints::new_companion;
+use super::constraints::admit;
 use super::integrity::first_row;
+use crate::Run;
+use crate::statements::sequences::numbers::{NEXT, numbered};
+use crate::statements::sequences::{new_sequence, sequence_named};
 use crate::tables::Table;
 use crate::tables::extras::Identity;
-use crate::transaction::attempts::Attempts;
-use crate::{Run, Transaction};
+use crate::transaction::links::Dropped;
 
 /// What a staged row has in the place of a number that it is to get.
 const WANTED: i64 = i64::MIN + 1;
@@ -40,9 +39,9 @@ pub(super) async fn numbers_for(
     given: &[String],
 ) -> Result<Vec<(usize, String)>, Error> {
     let (rows, mut all) = (staged.stored().rows(), Vec::new());
-    for identity in &staged.extras.identities {
-        let name = quoted(&staged.columns[identity.column].name);
-        let is_given = |name: &String| staged.place(name).is_ok_and(|at| at == identity.column);
+    for Identity { column, generated, sequence } in staged.extras.identities.iter().copied() {
+        let name = quoted(&staged.columns[column].name);
+        let is_given = |name: &String| staged.place(name).is_ok_and(|at| at == column);
         let mut count = rows;
         if given.is_empty() || given.iter().any(is_given) {
             let query = format!("SELECT count(*) FROM {} WHERE {name} = {WANTED}", quoted(STAGED));
@@ -50,126 +49,154 @@ pub(super) async fn numbers_for(
             count = counted.and_then(|count| count.parse().ok()).ok_or_else(Error::unexpected)?;
         }
         let overrides = insert.overrides || run.cx.env.input.is_some();
-        if count < rows && identity.numbering.generated == Generated::Always && !overrides {
+        if count < rows && generated == Generated::Always && !overrides {
             let message = format!(
                 "the column {name} is GENERATED ALWAYS; leave it out, or write OVERRIDING SYSTEM VALUE"
             );
             return Err(Error::coded(SqlState::GENERATED_ALWAYS, message));
         }
         if count == rows {
-            all.push((identity.column, numbers(run, staged, identity, count, "").await?));
+            all.push((column, numbers(run, sequence, count, "").await?));
         } else if count > 0 {
-            let new =
-                numbers(run, staged, identity, count, &format!("PARTITION BY {name}")).await?;
-            all.push((
-                identity.column,
-                format!("CASE WHEN {name} = {WANTED} THEN {new} ELSE {name} END"),
-            ));
+            let new = numbers(run, sequence, count, &format!("PARTITION BY {name}")).await?;
+            all.push((column, format!("CASE WHEN {name} = {WANTED} THEN {new} ELSE {name} END")));
         }
     }
     Ok(all)
 }
 
-/// Takes the next numbers. Returns an expression that gives them to so many rows of a partition, in their order.
+/// Takes the next numbers. Returns an expression that gives them to so many stored rows of a partition, in their order.
 pub(super) async fn numbers(
     run: &mut Run<'_>,
-    table: &Table,
-    identity: &Identity,
+    sequence: JobId,
     count: u64,
     partition: &str,
 ) -> Result<String, Error> {
-    if count == 0 {
-        return Ok("0".to_owned());
-    }
-    let (taken, step) = (take(run, identity.counter, count).await?, identity.numbering.increment);
-    let number = |at: u64| i128::from(identity.first) + i128::from(at) * i128::from(step);
-    let [least, most] = identity.numbering.bounds.map(i128::from);
-    if !(least..=most).contains(&number(taken + count - 1)) {
-        let column = &table.columns[identity.column].name;
-        let message =
-            format!("the column '{column}' has no numbers left; see ALTER COLUMN … RESTART");
-        return Err(Error::coded(SqlState::SEQUENCE_LIMIT, message));
-    }
-    let (first, id) = (number(taken), quoted(ROW_COLUMN));
-    Ok(match count {
-        1 => first.to_string(),
-        _ => format!("{first} + (row_number() OVER ({partition} ORDER BY {id}) - 1) * ({step})"),
-    })
+    numbered(run, sequence, count, &format!("{partition} ORDER BY {}", quoted(ROW_COLUMN))).await
 }
 
-/// Takes so many numbers of a counter. Returns how many were taken before.
-async fn take(run: &mut Run<'_>, counter: JobId, count: u64) -> Result<u64, Error> {
-    let catalog = run.txn.catalog().await?;
-    let is_private =
-        catalog.temporary.get(counter).is_some() || catalog.changed().any(|own| own.id == counter);
-    if is_private || run.txn.port().is_none() {
-        return advance(run.txn, counter, count).await;
-    }
-    if let Some(taken) = run.runner.numbers.again(counter, count) {
-        return Ok(taken);
-    }
-    run.txn.check_alone()?;
-    let (turn, mut own) = (run.txn.shared().turn_of(counter), run.txn.sibling());
-    let (_turn, mut attempts) = (turn.lock().await, Attempts::new(true));
-    loop {
-        own.begin_statement();
-        let committed = async {
-            let taken = advance(&mut own, counter, count).await?;
-            own.commit().await.map(|_| taken)
-        };
-        let taken = committed.await;
-        // The statement's own commit finds out that the table is gone.
-        let is_gone = own.has_listed() && own.catalog().await?.object(counter).is_none();
-        if is_gone || !attempts.again(&mut own, taken.as_ref().err()).await? {
-            return match taken {
-                Err(error) if error.code() == SqlState::OUTCOME_UNKNOWN => Err(Error::unreachable(
-                    "the catalog has not confirmed the next numbers, so nothing was stored. It is safe to try again",
-                )),
-                taken => taken.inspect(|taken| run.runner.numbers.note(counter, count, *taken)),
-            };
-        }
-    }
-}
-
-async fn advance(txn: &mut Transaction, counter: JobId, count: u64) -> Result<u64, Error> {
-    let mut counter = txn.table(counter, &Keys::All).await?;
-    let taken = counter.content.counters.loads;
-    counter.content.counters.loads += count;
-    txn.catalog().await?.write(&counter, &Keys::All);
-    Ok(taken)
-}
-
-/// A counter that has given no number yet.
-pub(super) async fn new_counter(run: &mut Run<'_>, table: &Table) -> Result<JobId, Error> {
-    let mut counter =
-        new_companion(run, table, vec![StoredColumn::new("unused", Type::Int)]).await?;
-    // A commit that empties the table does not restart it.
-    counter.temporary = table.temporary.map(|on_commit| match on_commit {
-        OnCommit::DeleteRows => OnCommit::PreserveRows,
-        other => other,
-    });
-    run.txn.catalog().await?.write(&counter, &Keys::All);
-    Ok(counter.id)
-}
-
-/// Lets the identity with an index begin again, at its start or at another number.
-pub(super) async fn restart(
+/// Gives a column a sequence of its own.
+pub(super) async fn add_identity(
     run: &mut Run<'_>,
     table: &mut Table,
-    at: usize,
-    first: Option<i64>,
-) -> Result<(), Error> {
-    let counter = new_counter(run, table).await?;
-    let identity = &mut table.extras.identities[at];
-    let (first, [least, most]) =
-        (first.unwrap_or(identity.numbering.start), identity.numbering.bounds);
-    if !(least..=most).contains(&first) {
-        return Err(Error::coded(
-            SqlState::INVALID_ARGUMENT,
-            format!("RESTART takes a number from {least} to {most}"),
-        ));
+    column: usize,
+    (generated, options): (Generated, &SequenceOptions),
+) -> Result<JobId, Error> {
+    let own = &table.columns[column];
+    if own.constraints.default.is_some() || table.extras.identity(column).is_some() {
+        let message = format!("the column '{}' has a default or an identity already", own.name);
+        return Err(Error::coded(SqlState::WRONG_STATE, message));
     }
-    run.txn.catalog().await?.remove(identity.counter);
-    (identity.first, identity.counter) = (first, counter);
+    // A commit that empties the table does not restart it.
+    let temporary =
+        table.temporary.map(|own| if own == OnCommit::Drop { own } else { OnCommit::PreserveRows });
+    let (name, owner) =
+        (free_name(run, table, &own.name, options.name.as_deref()).await?, table.owner.clone());
+    let sequence =
+        new_sequence(run, Table { name, owner, temporary, ..Table::default() }, options).await?;
+    table.extras.owned.push((column, sequence));
+    use_sequence(run, table, Identity { column, generated, sequence }).await.map(|()| sequence)
+}
+
+/// The `written` name of a column's sequence, or else one as PostgreSQL makes it. It is in the schema of the table.
+async fn free_name(
+    run: &mut Run<'_>,
+    table: &Table,
+    column: &str,
+    written: Option<&str>,
+) -> Result<String, Error> {
+    let stem = format!("{}_{column}", table.bare_name())
+        .to_lowercase()
+        .replace(|c: char| !c.is_alphanumeric(), "_");
+    let schema = schema_of(&table.name).map(|schema| format!("{schema}.")).unwrap_or_default();
+    for number in 0.. {
+        let end = if number == 0 { "_seq".to_owned() } else { format!("_seq{number}") };
+        let usual = stem[..stem.floor_char_boundary(63 - end.len())].to_owned() + &end;
+        let name = format!("{schema}{}", written.unwrap_or(&usual));
+        let new = Table {
+            name,
+            owner: table.owner.clone(),
+            temporary: table.temporary,
+            ..Table::default()
+        };
+        if run.txn.kind_of(&new.full_name()).await?.is_none() {
+            return Ok(new.name);
+        }
+        if written.is_some() {
+            break;
+        }
+    }
+    Err(Error::Conflict(
+        SqlState::DUPLICATE_TABLE.with("the SEQUENCE NAME is taken; choose another one"),
+    ))
+}
+
+/// Lets the default of a column take the numbers of the sequence that a text names.
+pub(super) async fn default_to_sequence(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    column: usize,
+    text: &str,
+) -> Result<(), Error> {
+    let name = relation_named(text).map_err(|error| run.cx.script.mistake(&error))?;
+    let sequence = sequence_named(run, &name, NEXT).await?;
+    if sequence.temporary.is_some() != table.temporary.is_some() {
+        let message = "a temporary table and a stored one share no sequence; write serial, or call nextval in INSERT";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    use_sequence(
+        run,
+        table,
+        Identity { column, generated: Generated::Serial, sequence: sequence.id },
+    )
+    .await
+}
+
+async fn use_sequence(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    identity: Identity,
+) -> Result<(), Error> {
+    admit(run, table, "a column with a sequence").await?;
+    let own = &table.columns[identity.column];
+    if own.ty != Type::Int {
+        let message = format!(
+            "the column '{}' needs an integer type for the numbers of a sequence",
+            own.name
+        );
+        return Err(Error::coded(SqlState::INVALID_ARGUMENT, message));
+    }
+    table.extras.identities.push(identity);
+    run.txn.update_referrer(identity.sequence, table).await
+}
+
+/// Lets a column take no more numbers.
+pub(super) async fn stop_numbering(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    column: usize,
+) -> Result<(), Error> {
+    let stopped =
+        Vec::from_iter(table.extras.identities.extract_if(.., |own| own.column == column));
+    for Identity { sequence, .. } in stopped {
+        run.txn.update_referrer(sequence, table).await?;
+    }
     Ok(())
+}
+
+/// The same, and drops the sequences that it owns.
+pub(super) async fn drop_sequences_of(
+    run: &mut Run<'_>,
+    table: &mut Table,
+    column: usize,
+    cascade: bool,
+) -> Result<(), Error> {
+    stop_numbering(run, table, column).await?;
+    let mut dropped = Dropped::default();
+    run.txn.catalog().await?.write(table, &Keys::NONE);
+    for (_, sequence) in table.extras.owned.iter().filter(|(own, _)| *own == column) {
+        run.txn.drop_object(*sequence, &mut dropped).await?;
+    }
+    run.txn.release(dropped, cascade).await?.iter().for_each(|note| run.cx.note(note));
+    run.txn.table(table.id, &Keys::NONE).await.map(|now| *table = now)
 }

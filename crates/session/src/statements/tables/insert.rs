@@ -14,6 +14,7 @@ use cortado_sdk::Error;
 
 use super::alter::{apply_changes, check_defaults, with_settings};
 use super::conflicts::{arbiters, free_rows};
+use super::constraints::name_key;
 use super::identity::{STAGED, numbers_for, unnumbered};
 use super::integrity::follow_changes;
 use super::returning::returned_rows;
@@ -29,8 +30,8 @@ use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
 use crate::statements::checks::add_checks;
 use crate::statements::plain_views::check_views;
-use crate::tables::Table;
 use crate::tables::delta::Delta;
+use crate::tables::{Table, WrittenOrder};
 use crate::work::columns_of;
 use crate::{Answer, Run};
 
@@ -92,6 +93,7 @@ pub(super) async fn create_with(
         column.constraints = with_settings(run.cx, own.clone());
     }
     check_defaults(run, &table).await?;
+    name_key(run, &mut table).await?;
     run.describe_own_load(&table, new);
     table.append_load(new);
     let gone = match table.temporary {
@@ -137,19 +139,40 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     };
     let queries =
         if insert.query.is_some() { insert.queries() } else { std::slice::from_ref(query) };
-    let is_by_index = conflict.is_some() && keys != [key_of(&table.columns)];
-    if is_by_index || !table.extras.identities.is_empty() {
-        let mut target = if is_by_index { table.in_order() } else { table.clone() };
+    let primary = key_of(&table.columns);
+    let is_by_index = conflict.is_some() && keys != [primary.clone()];
+    // A table sorts its rows by its key.
+    let keeps_order = insert.returning.is_some()
+        && !insert.is_one_row
+        && (is_by_index || !primary.is_empty())
+        && run.cx.env.variables.settings().is_revised;
+    if is_by_index || keeps_order || !table.extras.identities.is_empty() {
+        let is_loose = is_by_index || keeps_order;
+        let mut target = if is_loose { table.in_order() } else { table.clone() };
         let rows = stage_numbered(run, &mut target, insert, (given, queries), duplicates);
-        let new = Box::pin(rows).await?;
+        let mut new = Box::pin(rows).await?;
         table.widen(&new.columns)?;
         run.describe_own_load(&table, &new);
+        let all_keys = keys.iter().cloned().chain((!primary.is_empty()).then_some(primary));
+        let order = keeps_order.then(|| WrittenOrder { rows: new.rows, keys: all_keys.collect() });
         let answer = match conflict.filter(|_| is_by_index) {
             Some(conflict) => {
-                Box::pin(add_by_index(run, &mut table, &new, &insert.alias, (conflict, &keys)))
-                    .await?
+                Box::pin(add_by_index(
+                    run,
+                    &mut table,
+                    (&new, order),
+                    &insert.alias,
+                    (conflict, &keys),
+                ))
+                .await?
             }
-            None => add_rows(run, &mut table, &new, &insert.alias, conflict).await?,
+            None => {
+                if is_loose {
+                    let step = table.filled_from(&target.with_only(new.rows), STAGED, &[]);
+                    new = run.aside().write(&mut table, step.with(duplicates)).await?;
+                }
+                add_rows(run, &mut table, (&new, order), &insert.alias, conflict).await?
+            }
         };
         return Ok(detached_or(run, answer));
     }
@@ -158,7 +181,7 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     let staging = StatementContext { rest: Some(&rest), ..run.cx };
     let new = stage_rows(&mut run.with(staging), &mut table, given, queries, duplicates).await?;
     run.describe_own_load(&table, &new);
-    let answer = add_rows(run, &mut table, &new, &insert.alias, conflict).await?;
+    let answer = add_rows(run, &mut table, (&new, None), &insert.alias, conflict).await?;
     Ok(detached_or(run, answer))
 }
 
@@ -219,7 +242,7 @@ async fn stage_rows(
 pub(super) async fn add_rows(
     run: &mut Run<'_>,
     table: &mut Table,
-    new: &Written,
+    (new, order): (&Written, Option<WrittenOrder>),
     alias: &str,
     conflict: Option<&OnConflict>,
 ) -> Result<Answer, Error> {
@@ -236,14 +259,14 @@ pub(super) async fn add_rows(
     if !is_checked {
         check_keys(run, table, &inserted).await?;
     }
-    append_rows(run, table, &inserted, replaced, written).await
+    append_rows(run, table, (&inserted, order), replaced, written).await
 }
 
 /// The same if `ON CONFLICT` takes unique indexes. The staged rows are [in their order](Table::in_order).
 async fn add_by_index(
     run: &mut Run<'_>,
     table: &mut Table,
-    new: &Written,
+    (new, order): (&Written, Option<WrittenOrder>),
     alias: &str,
     (conflict, keys): (&OnConflict, &[Vec<usize>]),
 ) -> Result<Answer, Error> {
@@ -261,7 +284,7 @@ async fn add_by_index(
     let inserted = run.aside().write(table, table.filled_from(&free, STAGED, &[])).await?;
     let written = depend_on_keys(run, table, &inserted).await?;
     check_keys(run, table, &inserted).await?;
-    append_rows(run, table, &inserted, replaced, written).await
+    append_rows(run, table, (&inserted, order), replaced, written).await
 }
 
 /// Returns the keys of some new rows, which no other transaction may take first.
@@ -277,14 +300,14 @@ async fn depend_on_keys(run: &mut Run<'_>, table: &Table, new: &Written) -> Resu
 async fn append_rows(
     run: &mut Run<'_>,
     table: &mut Table,
-    inserted: &Written,
+    (inserted, order): (&Written, Option<WrittenOrder>),
     replaced: Option<Replaced>,
     mut written: Keys,
 ) -> Result<Answer, Error> {
     let updated = replaced.as_ref().map(|replaced| replaced.written.rows).unwrap_or_default();
     replaced.iter().for_each(|replaced| written.add(&replaced.keys));
     table.append_load(inserted);
-    let returned = returned_rows(run, table, &[updated, inserted.rows]).await?;
+    let returned = returned_rows(run, table, &[updated, inserted.rows], order.as_ref()).await?;
     store_table(run, table, &written).await?;
     if table.extras.are_binding() {
         let new = (inserted.rows.rows > 0).then(|| Delta::inserted(table, inserted.rows));
@@ -305,7 +328,7 @@ async fn try_load(
     let is_strict = run.cx.env.variables.settings().has(Choice::StrictLength);
     let is_checked = |column: &StoredColumn| {
         column.constraints.not_null
-            || is_strict && matches!(column.declared, Some(Declared::Length(_)))
+            || is_strict && column.declared.and_then(Declared::length).is_some()
     };
     if !run.cx.is_alone()
         || table.temporary.is_some()

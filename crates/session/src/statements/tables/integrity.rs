@@ -56,6 +56,11 @@ pub(super) async fn follow_changes(
                 ReferentialAction::NoAction | ReferentialAction::SetDefault
             ) {
                 let violation = referenced_key(run, table, (child, &key), delta).await?;
+                // As in PostgreSQL, a default that is the lost key fails at once.
+                if violation.is_some() && action_of(&key, delta) == ReferentialAction::SetDefault {
+                    let child = run.txn.table(child, &Keys::NONE).await?;
+                    check_all_rows(run, &child, &key).await?;
+                }
                 // Another row may have got the key.
                 let may_heal = may_heal || delta.kind != Changed::Deleted;
                 raise_or_defer(run, (child, &key), violation, may_heal).await?;

@@ -102,7 +102,7 @@ async fn finish_statement(
             }
             table.widen(&new.columns)?;
             warn_of_values(run.cx, &table, &new.misfits);
-            add_rows(run, &mut table, new, &alias, conflict.as_ref()).await?
+            add_rows(run, &mut table, (new, None), &alias, conflict.as_ref()).await?
         }
     };
     run.txn.commit().await.map(|_| Some(answer))

@@ -5,7 +5,7 @@ use cortado_engine::sql::{Change, SqlError, SqlState, Statement};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
-use crate::tables::Table;
+use crate::tables::{Table, WrittenOrder};
 use crate::work::{PLAN, work_of};
 use crate::{Answer, Rows, Run, StatementContext};
 
@@ -15,11 +15,12 @@ pub(crate) async fn returned_rows(
     run: &mut Run<'_>,
     table: &Table,
     parts: &[Part],
+    order: Option<&WrittenOrder>,
 ) -> Result<Option<Answer>, Error> {
     let Some(returning) = run.cx.statement().and_then(Statement::returning) else {
         return Ok(None);
     };
-    let (rows, sources) = table.rows_in(parts);
+    let (rows, sources) = table.rows_in(parts, order);
     let cx = StatementContext { sources: Some(&sources), ..run.cx.aside() };
     let reworded = |error| reworded(cx, error);
     if let Some(probe) = returning.probe(&rows) {

@@ -1,22 +1,25 @@
-//! `UPDATE`, `DELETE` and `TRUNCATE`.
+//! `UPDATE`, `DELETE`, `TRUNCATE` and `LOCK`.
 
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{Assignment, Change, SqlState};
+use cortado_engine::sql::{
+    Assignment, Change, Privileges, ROW_COLUMN, SequenceOptions, SqlState, Statement, StoredTable,
+    names_rows, quoted,
+};
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use super::compaction::merge_parts;
-use super::identity::restart;
-use super::integrity::follow_changes;
+use super::integrity::{first_row, follow_changes};
 use super::returning::returned_rows;
 use crate::names::{check_target, target_table};
 use crate::runner::writes::warn_of_values;
+use crate::statements::sequences::renumber;
 use crate::tables::delta::Delta;
 use crate::tables::key_steps::DeltaStep;
-use crate::tables::{Step, Table, compaction};
-use crate::work::work_of;
-use crate::{Answer, Run};
+use crate::tables::{Step, Table, clauses_of, compaction};
+use crate::work::{all_of, work_of};
+use crate::{Answer, Kind, Run};
 
 pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {
     let mut table = target_table(run, &change.name, &Keys::NONE).await?;
@@ -36,7 +39,8 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
     }
     let Replaced { written, keys, delta } =
         replace_rows(run, &mut table, step, &change.assignments).await?;
-    let (rows, returned) = (written.mask.rows, returned_rows(run, &table, &[written.rows]).await?);
+    let (rows, returned) =
+        (written.mask.rows, returned_rows(run, &table, &[written.rows], None).await?);
     if rows > 0 {
         store_table(run, &mut table, &keys).await?;
     }
@@ -49,6 +53,76 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
     } else {
         Answer::Updated { table, rows }
     }))
+}
+
+/// The first value of a query over the rows that a change finds. Each has its id as a hidden column.
+async fn over_rows(
+    run: &mut Run<'_>,
+    table: &Table,
+    change: &Change,
+    [list, rest]: [&str; 2],
+) -> Result<Option<String>, Error> {
+    const TARGET: &str = "\0target";
+    let query = format!("SELECT {list} {}\n{rest}", clauses_of(change, TARGET));
+    first_row(run, &query, [(TARGET, StoredTable { shows_ids: true, ..table.stored() })]).await
+}
+
+/// The number of rows that a change finds.
+pub(crate) async fn count_rows(
+    run: &mut Run<'_>,
+    table: &Table,
+    change: &Change,
+) -> Result<u64, Error> {
+    let count = over_rows(run, table, change, ["count(*)", ""]).await?;
+    count.and_then(|count| count.parse().ok()).ok_or_else(Error::unexpected)
+}
+
+/// Fails if a `MERGE` finds a row of its table twice.
+pub(crate) async fn check_matched_once(run: &mut Run<'_>, matches: &Change) -> Result<(), Error> {
+    let table = target_table(run, &matches.name, &Keys::NONE).await?;
+    run.txn.access().await?.check((&table.object()).into(), Privileges::SELECT)?;
+    let twice =
+        format!("GROUP BY {}.{} HAVING count(*) > 1", quoted(&matches.alias), quoted(ROW_COLUMN));
+    let message = format!(
+        "MERGE would change a row of the table '{}' twice; let one row of the source match it",
+        table.name
+    );
+    over_rows(run, &table, matches, ["1", &twice])
+        .await?
+        .map_or(Ok(()), |_| Err(Error::coded(SqlState::CARDINALITY, message)))
+}
+
+/// Any transaction keeps the definitions that it has read. One that `keeps_rows` also fails, or runs again, if a row changes.
+pub(crate) async fn lock_tables(
+    run: &mut Run<'_>,
+    names: &[String],
+    keeps_rows: bool,
+    takes_turn: bool,
+) -> Result<Answer, Error> {
+    if !run.cx.is_in_block {
+        return Err(Error::coded(
+            SqlState::NO_TRANSACTION,
+            "LOCK needs a transaction; write BEGIN first",
+        ));
+    }
+    for name in names {
+        run.describe_work(&work_of(&all_of(name))).await?;
+        if !keeps_rows {
+            continue;
+        }
+        let found =
+            run.txn.resolve(name).await?.filter(|found| Kind::from(found.kind) == Kind::Table);
+        let message = format!(
+            "'{name}' is no table, so it takes only a mode that lets others write, such as ACCESS SHARE"
+        );
+        let id = found.ok_or_else(|| Error::coded(SqlState::WRONG_KIND, message))?.id;
+        let catalog = run.txn.catalog().await?;
+        catalog.read(id, &Keys::All);
+        if takes_turn {
+            catalog.lock(id, Keys::All);
+        }
+    }
+    Ok(Answer::Set)
 }
 
 pub(crate) async fn truncate(
@@ -80,9 +154,8 @@ pub(crate) async fn truncate(
                 ids.push(*id);
             }
         }
-        for at in (0..table.extras.identities.len()).take_while(|_| restarts) {
-            run.txn.check_definer((&table.object()).into(), false).await?;
-            restart(run, &mut table, at, None).await?;
+        for (_, sequence) in table.extras.owned.iter().filter(|_| restarts) {
+            renumber(run, *sequence, &SequenceOptions::restarting()).await?;
         }
         rows += empty(run, &mut table).await?;
     }
@@ -175,8 +248,11 @@ pub(super) async fn store_table(
     table: &mut Table,
     written: &Keys,
 ) -> Result<(), Error> {
+    let names_ids = matches!(run.cx.statement(), Some(Statement::Change(change)) if change.condition.as_deref().is_some_and(names_rows));
     let (is_in_group, transaction) = (run.txn.is_in_group(), run.txn.catalog().await?);
     let own = match table.temporary {
+        // The client may have read the ids that a merge would change.
+        _ if names_ids => Vec::new(),
         Some(_) => compaction::of_temporary(&table.content.parts),
         None if is_in_group => Vec::new(),
         None => compaction::crowd(&transaction.own_parts(table)),

@@ -20,12 +20,13 @@ pub(in crate::binder) enum List {
 }
 
 /// The rows whose values are collected.
-struct Collected<'o> {
+#[derive(Clone, PartialEq)]
+pub(in crate::binder) struct Collected {
     /// With nodes in the places of columns.
     order: Vec<SortKey>,
     filter: Option<NodeId>,
     is_distinct: bool,
-    over: Option<&'o Over>,
+    over: Option<Over>,
 }
 
 impl Block<'_, '_> {
@@ -42,7 +43,12 @@ impl Block<'_, '_> {
         }
         let args = call.args.iter().map(|arg| self.value(arg)).collect::<Binding<Vec<_>>>()?;
         let order = self.list_order(call, &args, over)?;
-        let rows = Collected { order, filter, is_distinct: call.is_distinct, over };
+        let mut rows =
+            Collected { order, filter, is_distinct: call.is_distinct, over: over.cloned() };
+        if self.binder.has(Choice::Revised) && !call.is_distinct {
+            let earlier = self.earlier_values(&rows, args[0]);
+            rows.order.extend(earlier.into_iter().map(SortKey::ascending));
+        }
         let bound = match list {
             List::Array => self.collected(args[0], &rows),
             List::Text => {
@@ -56,6 +62,16 @@ impl Block<'_, '_> {
             List::Object => self.json_object(args[0], args[1], rows),
         };
         bound.map_err(|why| coded(SqlState::UNDEFINED_FUNCTION, why, call.at))
+    }
+
+    /// What other aggregates collect of the same rows. Each list breaks its ties by these, so all have one order.
+    fn earlier_values(&mut self, rows: &Collected, value: NodeId) -> Vec<NodeId> {
+        let own = (rows.clone(), value);
+        if !self.collected.contains(&own) {
+            self.collected.push(own.clone());
+        }
+        let earlier = self.collected.iter().take_while(|other| **other != own);
+        earlier.filter(|(others, _)| others == rows).map(|(_, value)| *value).collect()
     }
 
     /// That of the call, or else of its window, or else of the subquery that has its rows.
@@ -83,7 +99,7 @@ impl Block<'_, '_> {
     }
 
     /// The array of all values, or null if there are no rows.
-    fn collected(&mut self, value: NodeId, rows: &Collected<'_>) -> Compiled {
+    fn collected(&mut self, value: NodeId, rows: &Collected) -> Compiled {
         let ty = Type::array_of(self.binder.ty(value))
             .ok_or("an array of arrays is not supported; use jsonb_agg")?;
         // Entries with equal keys are in the order of their values anyway.
@@ -97,12 +113,12 @@ impl Block<'_, '_> {
         let entry = self.binder.compiler().kernel("list_entry", &operands);
         let entry =
             rows.filter.map_or(entry, |filter| self.binder.plan.scalars.only_if(filter, entry));
-        let entry = if rows.is_distinct { self.once(entry, rows.over) } else { entry };
-        let bytes = self.reduce(AggregateKind::List, Some(entry), rows.over);
+        let entry = if rows.is_distinct { self.once(entry, rows.over.as_ref()) } else { entry };
+        let bytes = self.reduce(AggregateKind::List, Some(entry), rows.over.as_ref());
         Ok(self.binder.plan.scalars.program.apply(Op::Call(Function::Relabel, [bytes].into()), ty))
     }
 
-    fn joined_texts(&mut self, text: NodeId, separator: NodeId, rows: Collected<'_>) -> Compiled {
+    fn joined_texts(&mut self, text: NodeId, separator: NodeId, rows: Collected) -> Compiled {
         let types = [text, separator].map(|node| self.binder.ty(node));
         if let Some(ty) = types.into_iter().find(|ty| *ty != Type::Text) {
             return Err(format!(
@@ -120,13 +136,13 @@ impl Block<'_, '_> {
     }
 
     /// Like [`Self::collected`], but it takes arrays, too.
-    fn for_json(&mut self, value: NodeId, rows: &Collected<'_>) -> Compiled {
+    fn for_json(&mut self, value: NodeId, rows: &Collected) -> Compiled {
         let is_array = self.binder.ty(value).element().is_some();
         let value = if is_array { self.binder.compiler().json_of(value)? } else { value };
         self.collected(value, rows)
     }
 
-    fn json_object(&mut self, key: NodeId, value: NodeId, mut rows: Collected<'_>) -> Compiled {
+    fn json_object(&mut self, key: NodeId, value: NodeId, mut rows: Collected) -> Compiled {
         // So both arrays have the same order.
         rows.order.extend([key, value].map(SortKey::ascending));
         let (keys, values) = (self.collected(key, &rows)?, self.for_json(value, &rows)?);
