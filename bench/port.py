@@ -14,12 +14,13 @@ from figure import Figure, in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
 from meter.usage import check
-from serving.postgres import Postgres, port_of, start_postgres
+from serving.postgres import Postgres, port_of, run, start_postgres
 from serving.wrk import Request, send
 
 PAGE = Path(__file__).parents[1] / "results/port.md"
 HEAD = "| measure | the port | against | ratio |\n|---|---|---|---|"
 CLIENTS = 32
+BRANCHES = 10
 CONNECTIONS = 500
 IDLE_TARGET_MB = 50
 LOOK_UP = "SELECT name, budget FROM accounts WHERE id = "
@@ -80,6 +81,39 @@ def copies(ours: Postgres, rows: int, runs: int) -> Iterator[Figure]:
     yield Figure("ms to copy them out, against PostgreSQL", our_out, their_out)
 
 
+def constrained_inserts(ours: Postgres, rows: int, runs: int, seconds: int) -> Iterator[Figure]:
+    parents = rows // 100
+    ours.sql("CREATE TABLE plans (id bigint PRIMARY KEY)")
+    ours.sql(f"INSERT INTO plans SELECT generate_series(0, {parents - 1})")
+    for table in ["plain", "constrained"]:
+        ours.sql(f"""
+            CREATE TABLE {table} (id bigint PRIMARY KEY, code bigint, plan bigint);
+            INSERT INTO {table} SELECT n * 100000, (n * 7919) % {rows} * 100000, n % {parents}
+            FROM generate_series(0, {rows - 1}) AS n""")
+    ours.sql("ALTER TABLE constrained ADD UNIQUE (code), ADD FOREIGN KEY (plan) REFERENCES plans")
+
+    def one_insert(table: str) -> float:
+        keys = (f"\\set {key} random(0, {rows - 1}) * 100000 + random(1, 99999)\n" for key in ["id", "code"])
+        values = f"\\set plan random(0, {parents - 1})\nINSERT INTO {table} VALUES (:id, :code, :plan);"
+        return 1000 / ours.per_second("".join(keys) + values, 1, seconds)
+
+    times = in_turns(runs, lambda: one_insert("constrained"), lambda: one_insert("plain"))
+    yield Figure(f"ms for an insert into {rows:,} rows with `UNIQUE` and a foreign key, against one without", *times)
+    ours.sql("DROP TABLE plain, constrained, plans")
+
+
+def pgbench(ours: Postgres, runs: int, seconds: int) -> Iterator[Figure]:
+    script = run("sh", "-c", "pgbench --show-script=tpcb-like 2>&1").replace(":scale", str(BRANCHES))
+    with start_postgres() as theirs:
+        for server in [ours, theirs]:
+            run("pgbench", "-qi", "-s", BRANCHES, server.url)
+        load = (script, BRANCHES, seconds)
+        rates = in_turns(runs, lambda: ours.per_second(*load), lambda: theirs.per_second(*load))
+    sums = "SELECT (SELECT sum(abalance) FROM pgbench_accounts) = sum(delta) FROM pgbench_history"
+    check("the books", ours.sql(sums), "t")
+    yield Figure("transactions of pgbench's own script a second, against PostgreSQL", *rates)
+
+
 def main() -> None:
     parser = parser_of("--port")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the rows; only 1 writes results/port.md")
@@ -100,6 +134,8 @@ def main() -> None:
             idle(meter, ours),
             look_ups(meter, ours, rows // 10, runs, arguments.seconds),
             copies(ours, rows, runs),
+            pgbench(ours, runs, arguments.seconds),
+            constrained_inserts(ours, 10 * rows, runs, arguments.seconds),
         ]:
             for figure in measure:
                 print(figure, flush=True)

@@ -5,7 +5,7 @@
 #   CLIENTS_BIN=DIR scripts/clients.sh            with programs that were built before
 #   JDBC_JAR=FILE scripts/clients.sh              with another driver than Debian's
 #
-# As root, it installs PostgreSQL, Java and its driver with apt-get if they are missing.
+# As root, it installs PostgreSQL, Java, Ruby and their drivers with apt-get if they are missing.
 set -euo pipefail
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
     sed -n '2,8s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
@@ -21,17 +21,24 @@ command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 command -v javac >/dev/null || missing+=(default-jdk-headless)
 [[ -f $JDBC_JAR ]] || missing+=(libpostgresql-jdbc-java)
+has_rails() { ruby -e 'require "active_record"; require "pg"' 2>/dev/null; }
+has_rails || missing+=(ruby-activerecord ruby-pg)
 [[ ${#missing[@]} -eq 0 ]] || install_packages "${missing[@]}" || true
 if ! command -v javac >/dev/null || [[ ! -f $JDBC_JAR ]]; then
     echo "skipped: JDBC and the guide to the drivers, which need a JDK and $JDBC_JAR"
     set -- --ignore=tests/clients/test_{jdbc,guide}.py "$@"
+fi
+if ! has_rails; then
+    echo 'skipped: ActiveRecord, which needs Ruby with the gems activerecord and pg'
+    set -- --deselect=tests/clients/test_tools.py::test_activerecord_migrates_up_and_down "$@"
 fi
 
 # Debian keeps the server's programs out of the PATH.
 PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
 packages=(duckdb==2.0.1 'psycopg[binary]==3.3.11' 'psycopg2-binary==2.9.*' 'asyncpg==0.32.*' 'pytest==9.*'
     'sqlalchemy==2.1.*' 'pandas==3.1.*' 'polars==2.2.*' 'pyarrow==27.*' 'adbc-driver-postgresql==1.13.*' 'connectorx==0.4.*'
-    'dbt-core==1.11.*' 'dbt-postgres==1.11.*' 'django==5.2.*' 'alembic==1.20.*')
+    'dbt-core==1.11.*' 'dbt-postgres==1.11.*' 'django==5.2.*' 'alembic==1.20.*' 'ibis-framework[postgres]==12.*'
+    'sqlglot==28.*' 'dlt[postgres]==1.34.*' 'pgcli==4.7.*')
 if ! command -v initdb >/dev/null || ! venv=$(scripts/python.sh "${packages[@]}"); then
     echo "skipped: PostgreSQL and its drivers can't be had here (initdb, Python with venv, and PyPI)"
     exit 0

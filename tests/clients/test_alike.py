@@ -13,6 +13,7 @@ import asyncpg
 import psycopg
 import psycopg2
 import pytest
+from conftest import outcomes
 
 TYPES = ["bigint", "text", "numeric", "float8", "bool", "date", "time", "timestamp", "timestamptz", "uuid"]
 CREATE = f"CREATE TABLE t ({', '.join(f'{name} {kind}' for name, kind in zip('nsmfbdhlzu', TYPES, strict=True))})"

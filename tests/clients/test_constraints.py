@@ -4,6 +4,7 @@ import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 from conftest import first_host, outcomes
@@ -82,3 +83,44 @@ def test_concurrent_writers_at_all_nodes_keep_each_constraint(url):
         assert {result for result in results if isinstance(result, str)} <= {"23503", "23505"}
         winners += won
     assert outcomes(url, ["SELECT id, name FROM people"])[0][1] == sorted(winners, key=repr)
+
+
+SHOP = """CREATE SCHEMA shop; SET search_path = shop;
+          CREATE TABLE people (id bigserial PRIMARY KEY, name text UNIQUE);
+          CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY, person bigint REFERENCES people);
+          INSERT INTO people (name) VALUES ('ann'), ('bob'); INSERT INTO orders (person) VALUES (1)"""
+VIOLATIONS = [
+    "INSERT INTO shop.people VALUES (9, 'ann')",
+    "INSERT INTO shop.orders OVERRIDING SYSTEM VALUE VALUES (9, 9)",
+    "DELETE FROM shop.people WHERE id = 1",
+]
+NEW_PERSON = "INSERT INTO shop.people (name) VALUES ('{}') RETURNING id"
+
+
+def results(url, statements):
+    return [result for _, result in outcomes(url, statements)]
+
+
+def test_constraints_hold_for_a_grantee_and_for_a_new_owner(own_cluster):
+    owner, clerk, admin = (own_cluster.login(role)[0] for role in ["client", "member", "admin"])
+    name, number = urlsplit(clerk).username, "SELECT nextval('shop.people_id_seq')"
+    grants = f"GRANT USAGE ON SCHEMA shop TO {name}; GRANT ALL ON ALL TABLES IN SCHEMA shop TO {name}"
+    results(owner, [SHOP, grants])
+    expected = ["23505", "23503", "23503"]
+    assert results(clerk, [*VIOLATIONS, NEW_PERSON.format("cy"), number]) == [*expected, [(3,)], "42501"]
+    results(owner, [f"GRANT USAGE ON ALL SEQUENCES IN SCHEMA shop TO {name}"])
+    assert results(clerk, [number, "SELECT setval('shop.people_id_seq', 1)"]) == [[(4,)], "42501"]
+    assert results(admin, [f"ALTER TABLE shop.people OWNER TO {name}"]) == [-1]
+    assert results(clerk, [*VIOLATIONS, NEW_PERSON.format("di"), number]) == [*expected, [(5,)], [(6,)]]
+
+
+def test_a_restore_brings_constraints_and_numbers_back(own_cluster, tmp_path):
+    url, vault = own_cluster.login()[0], tmp_path / "vault"
+    results(url, [SHOP])
+    own_cluster.run("backup", "create", vault)
+    results(url, ["DROP TABLE shop.orders, shop.people"])
+    own_cluster.run("backup", "restore", vault, "--only", "shop.people")
+    assert results(url, [VIOLATIONS[0], NEW_PERSON.format("cy"), "DROP TABLE shop.people"]) == ["23505", [(3,)], -1]
+    own_cluster.run("backup", "restore", vault)
+    own_cluster.run("local", "kill", "node-1")
+    assert results(url, [*VIOLATIONS, NEW_PERSON.format("cy")]) == ["23505", "23503", "23503", [(3,)]]

@@ -48,7 +48,7 @@ def test_clients(shop: Alike) -> None:
 
 def test_other_cursors_and_too_many_are_refused(url: str) -> None:
     with psycopg.connect(url, autocommit=True) as connection:
-        for statement in ["DECLARE c CURSOR WITH HOLD FOR SELECT 1", "FETCH PRIOR c", "FETCH 0 c", "MOVE -1 c"]:
+        for statement in ["DECLARE c SCROLL CURSOR FOR SELECT 1", "FETCH PRIOR c", "FETCH 0 c", "MOVE -1 c"]:
             assert outcome(connection, statement)[1] == "0A000"
         with pytest.raises(psycopg.Error, match="at most 16 cursors"):
             connection.execute("; ".join(f"DECLARE c{n} CURSOR FOR SELECT 1" for n in range(17)))

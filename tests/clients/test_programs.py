@@ -33,7 +33,7 @@ def run(*command, **options):
 
 
 def restore(url, dump, *options):
-    program = ["pg_restore", "--exit-on-error"] if dump.startswith(b"PGDMP") else ["psql", "-X", "-v", "ON_ERROR_STOP=1"]
+    program = ["pg_restore", "--no-owner", "--exit-on-error"] if dump.startswith(b"PGDMP") else ["psql", "-X", "-v", "ON_ERROR_STOP=1"]
     run(*program, *options, "-d", url, input=dump)
 
 

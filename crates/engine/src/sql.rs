@@ -24,7 +24,7 @@ pub use cortado_sql::{
     Setting, Shown, SqlError, Statement, StreamChange, StreamColumn, StreamTarget, TABLE_FILE,
     TEMPORARY, TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange, With,
     WithPart, Work, Write, add_check, bytes_beside_rows, describe, function_names,
-    may_have_effects, names_rows, next_value_of, outline, parameters_in, parse, quoted,
+    may_have_effects, names_rows, next_value_of, outline, parameters_in, parse, quoted, quoted_key,
     relation_named, respelled, shape,
 };
 pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};

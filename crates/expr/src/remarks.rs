@@ -7,8 +7,8 @@ use cortado_types::{Context, Settings, Type};
 
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
-    /// The columns of the type `char(n)`.
-    pub padded: BTreeSet<usize>,
+    /// The columns of tables that are [padded](crate::Declared::Padded), or [vectors](crate::Declared::Vector).
+    pub declared: BTreeMap<usize, crate::Declared>,
     /// What the user may mean otherwise than it is read.
     pub warnings: BTreeSet<String>,
     pub corrections: BTreeSet<Correction>,

@@ -52,7 +52,7 @@ use sqlparser::ast;
 use sqlparser::tokenizer::{Span, TokenWithSpan};
 
 pub use self::system_columns::names_rows;
-use crate::tokens::cast_precise_intervals;
+use crate::tokens::{make_cast, rounded_intervals};
 
 use self::error::{Binding, coded, refuse, wrong};
 pub use self::findings::{FileTimes, Findings, Loss, Mention, Retyped};
@@ -231,8 +231,12 @@ impl<'c> Binder<'c> {
     /// The tokens of a query, under the present settings.
     fn tokens(&mut self, text: &str) -> Binding<Vec<TokenWithSpan>> {
         let mut tokens = syntax::tokens(text, self.catalog.language)?;
-        if self.has(Choice::Revised) {
-            cast_precise_intervals(&mut tokens);
+        let (places, is_revised) = (rounded_intervals(&tokens), self.has(Choice::Revised));
+        if is_revised {
+            places.into_iter().rev().for_each(|literal| make_cast(&mut tokens, literal));
+        } else if !places.is_empty() {
+            let warning = "the precision of an interval has no effect here; write only the digits that it should have";
+            self.plan.scalars.program.remarks.warnings.insert(warning.to_owned());
         }
         self.may_name_rows |= names_rows(text);
         Ok(tokens)

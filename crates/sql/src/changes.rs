@@ -336,6 +336,8 @@ pub struct CopyOptions {
     pub quote: u8,
     /// What stands before a quote within quotes.
     pub escape: u8,
+    /// The columns in which that text is a null even in quotes, or else is never one.
+    pub forced: Vec<(String, bool)>,
 }
 
 impl CopyOptions {
@@ -350,6 +352,7 @@ impl CopyOptions {
             null: null.to_owned(),
             quote: b'"',
             escape: b'"',
+            forced: Vec::new(),
         }
     }
 }

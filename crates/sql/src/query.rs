@@ -44,7 +44,7 @@ pub fn quoted(name: &str) -> String {
 }
 
 /// A name as statements have it, maybe behind its schema, as SQL.
-pub(crate) fn quoted_key(name: &str) -> String {
+pub fn quoted_key(name: &str) -> String {
     match name.split_once('.').filter(|_| !name.contains(':')) {
         Some((schema, name)) => format!("{}.{}", quoted(schema), quoted(name)),
         None => quoted(name),

@@ -1,7 +1,10 @@
 //! The literals and operators of PostgreSQL that the tokenizer cuts in two, or takes for something else.
 
+use std::ops::RangeInclusive;
+
 use cortado_expr::CompileError;
 use cortado_types::SqlState;
+use cortado_types::interval::Interval;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -34,6 +37,7 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             Token::Word(word) if matches!(word.keyword, Keyword::UPDATE | Keyword::SHARE) => {
                 drop_lock_strength(&mut joined)
             }
+            Token::Period => drop_only(&mut joined),
             Token::Comma if repeat_lock(&mut joined) => continue,
             Token::RParen if take_qualified_operator(&mut joined) => continue,
             // `X'1F'` is longer by a character.
@@ -59,25 +63,34 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
     Ok(joined)
 }
 
-/// Makes `'1.7 s'::interval(0)` of `interval(0) '1.7 s'`, whose precision the parser would drop.
-pub(crate) fn cast_precise_intervals(tokens: &mut Vec<TokenWithSpan>) {
-    for at in (0..tokens.len()).rev() {
-        if keyword_of(&tokens[at].token) != Keyword::INTERVAL {
-            continue;
-        }
-        let later = tokens.iter().enumerate().skip(at + 1);
-        let mut words = later.filter(|(_, next)| !matches!(next.token, Token::Whitespace(_)));
-        if let [
-            Some((_, Token::LParen)),
-            Some((_, Token::Number(..))),
-            Some((_, Token::RParen)),
-            Some((last, Token::SingleQuotedString(_))),
-        ] = [(); 4].map(|()| words.next().map(|(at, next)| (at, &next.token)))
-        {
-            tokens[at..=last].rotate_right(1);
-            tokens.insert(at + 1, TokenWithSpan::new(Token::DoubleColon, tokens[at].span));
-        }
-    }
+/// The places of literals such as `interval(0) '1.7 s'`, whose precision the parser would drop.
+pub(crate) fn rounded_intervals(tokens: &[TokenWithSpan]) -> Vec<RangeInclusive<usize>> {
+    let literal_at = |at: usize| {
+        let later = tokens.iter().map(|next| &next.token).enumerate().skip(at + 1);
+        let mut words = later.filter(|(_, next)| !matches!(next, Token::Whitespace(_)));
+        let [
+            (_, Token::LParen),
+            (_, Token::Number(digits, _)),
+            (_, Token::RParen),
+            (last, Token::SingleQuotedString(text)),
+        ] = [words.next()?, words.next()?, words.next()?, words.next()?]
+        else {
+            return None;
+        };
+        let step = 10_i128.pow(9_u32.saturating_sub(digits.parse().ok()?));
+        (Interval::parse(text)?.nanos % step != 0).then_some(at..=last)
+    };
+    (0..tokens.len())
+        .filter(|at| keyword_of(&tokens[*at].token) == Keyword::INTERVAL)
+        .filter_map(literal_at)
+        .collect()
+}
+
+/// Makes `'text'::type` of `type 'text'`.
+pub(crate) fn make_cast(tokens: &mut Vec<TokenWithSpan>, literal: RangeInclusive<usize>) {
+    let at = *literal.start();
+    tokens[literal].rotate_right(1);
+    tokens.insert(at + 1, TokenWithSpan::new(Token::DoubleColon, tokens[at].span));
 }
 
 /// Makes a token part of the one before it, if both are one literal.
@@ -177,6 +190,14 @@ fn drop_lock_strength(before: &mut Vec<TokenWithSpan>) {
         start_of_last(before, &[FOR, NO, KEY]).or_else(|| start_of_last(before, &[FOR, KEY]))
     {
         before.truncate(start + 1);
+    }
+}
+
+/// Makes `FROM schema` of `FROM ONLY schema`. No table inherits from another one.
+fn drop_only(before: &mut Vec<TokenWithSpan>) {
+    let name = without_last_blanks(before).saturating_sub(1);
+    if start_of_last(&before[..name], &[Keyword::FROM, Keyword::ONLY]).is_some() {
+        before.remove(without_last_blanks(&before[..name]) - 1);
     }
 }
 

@@ -104,6 +104,9 @@ pub fn format_type(oid: u32, typmod: i32) -> String {
     let Some((row, is_array)) = find(oid) else {
         return if oid == 0 { "-" } else { "???" }.to_owned();
     };
+    if let (Some(zone), 0.., false) = (row.sql_name.strip_prefix("timestamp"), typmod, is_array) {
+        return format!("timestamp({typmod}){zone}");
+    }
     let size = match (row.name, typmod.saturating_sub(4)) {
         ("numeric", size @ 0..) => format!("({},{})", size >> 16, size & 0xffff),
         ("varchar" | "bpchar", size @ 0..) => format!("({size})"),

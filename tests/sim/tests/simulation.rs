@@ -596,6 +596,7 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
     }
     assert!(all.on_streams > 100 && all.too_late > 0 && all.unknown > 5, "{all:?}");
     assert!(all.in_crowds > 100 && all.overdrafts > 5 && all.cancelled > 5, "{all:?}");
+    assert!(all.dangling > 5, "{all:?}");
     assert!(all.repeated_keys > 0, "{all:?}");
     assert_eq!(run(7, Scenario::with_metering(7)), run(7, Scenario::with_metering(7)));
 }

@@ -7,6 +7,7 @@ use cortado_types::{Item, Type, array};
 use sqlparser::ast::{AccessExpr, BinaryOperator, Expr, Subscript};
 
 use super::conditions::comparison_of;
+use super::type_names::Declared;
 use super::{Compiled, Compiler};
 use crate::kernels::arrays::bit;
 use crate::program::{Comparison, NodeId, Op};
@@ -54,8 +55,29 @@ impl Compiler<'_> {
         if self.ty(place).is_numeric() { self.convert(place, Type::Int) } else { Ok(place) }
     }
 
+    /// Whether it is a column whose first item has the subscript 0.
+    pub(super) fn is_vector(&self, node: NodeId) -> bool {
+        matches!(self.program.nodes[node].op, Op::Column(id) if self.program.remarks.declared.get(&id) == Some(&Declared::Vector))
+    }
+
+    /// The items of a vector, with blanks between them.
+    pub fn vector_text(&mut self, vector: NodeId) -> Compiled {
+        let blank = self.text_literal(" ");
+        self.invoke("array_to_string", &[vector, blank])
+    }
+
+    /// A text with blanks up to a length.
+    pub fn with_blanks(&mut self, text: NodeId, length: u32) -> NodeId {
+        let (length, blank) = (self.integer(length), self.text_literal(" "));
+        self.kernel("rpad", &[text, length, blank])
+    }
+
     fn step(&mut self, node: NodeId, step: &AccessExpr) -> Compiled {
         match (self.ty(node), step) {
+            (ty, AccessExpr::Subscript(Subscript::Index { index })) if self.is_vector(node) => {
+                let place = self.subscript(index).and_then(|place| self.invoke_as("[]", "vector_place", &[place]))?;
+                self.invoke_as("[]", if ty == Type::Text { "name_item" } else { "array_item" }, &[node, place])
+            }
             (Type::Json, AccessExpr::Subscript(Subscript::Index { index })) => {
                 let key = self.any_as_text(index)?;
                 self.invoke("jsonb_extract_path", &[node, key])

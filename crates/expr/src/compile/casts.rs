@@ -52,6 +52,9 @@ impl Compiler<'_> {
         if plain_name(to) == "regtype[]" && self.ty(node) == Type::Array(Element::Int) {
             return self.invoke("named_types", &[node]);
         }
+        if ty == Type::Text && self.is_vector(node) && self.ty(node) != Type::Text {
+            return self.vector_text(node);
+        }
         if !lenient {
             self.check_literal(node, to, ty)?;
         }

@@ -78,7 +78,10 @@ impl Compiler<'_> {
     /// A text without its last blanks if the other one is a `char(n)`, unless it is a column.
     fn unpadded_beside(&mut self, node: NodeId, other: NodeId) -> Compiled {
         let is_column = |node: NodeId| match self.program.nodes[node].op {
-            Op::Column(column) => Some(self.program.remarks.padded.contains(&column)),
+            Op::Column(column) => Some(matches!(
+                self.program.remarks.declared.get(&column),
+                Some(crate::Declared::Padded(_))
+            )),
             _ => None,
         };
         match (is_column(node), self.ty(node), is_column(other)) {

@@ -115,7 +115,7 @@ impl Compiler<'_> {
             (_, "set_config") => self.unchanged_setting(name, exactly(name, args)?),
             ([], "pg_advisory_unlock_all") => Ok(self.text_literal("")),
             _ => Err(CompileError::unsupported(format!(
-                "'{name}' can't stand here; see Sequences in docs/reference/sql.md"
+                "'{name}' can't stand here; docs/reference/constraints.md and postgres.md say where it can"
             ))),
         }
     }

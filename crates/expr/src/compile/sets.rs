@@ -61,6 +61,9 @@ impl Compiler<'_> {
             {
                 Ok(nodes.into_iter().map(|node| ("unnest", node)).collect())
             }
+            [(column, "array_places")] if nodes.first().is_some_and(|node| self.is_vector(*node)) => {
+                Ok(vec![(*column, self.invoke_as(name, "vector_places", &nodes)?)])
+            }
             [] => Err(format!(
                 "'{name}' takes arrays; cast a text, as in '{{1,2}}'::int[], and use jsonb_array_elements for jsonb"
             ).into()),

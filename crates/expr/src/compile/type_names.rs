@@ -13,7 +13,7 @@ const OF_RULES_1: &str = "int,integer,bigint,int8,int64,text,varchar,string,floa
 
 /// What the user has said about the type of a table's column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(from = "Stored", into = "Stored")]
 pub enum Declared {
     /// The type is that of the first rows.
     Nothing,
@@ -25,6 +25,55 @@ pub enum Declared {
     Length(u32),
     /// The same for `char(n)`. It is kept without the blanks at its end, and shown with them.
     Padded(u32),
+    /// A `varchar` without a length.
+    Varying,
+    /// An array or a name of `pg_catalog` whose first item has the subscript 0.
+    Vector,
+}
+
+/// The longest `char(n)`.
+const MOST_PADDED: u32 = 10 << 20;
+/// Stored lengths from here on stand for the other kinds of texts. Release 0.2.0 can read such a table, and takes any text there.
+const VARYING: u32 = 4_000_000_000;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Stored {
+    Nothing,
+    Type,
+    Digits(u8),
+    Length(u32),
+    Vector,
+}
+
+impl From<Declared> for Stored {
+    fn from(declared: Declared) -> Self {
+        match declared {
+            Declared::Nothing => Self::Nothing,
+            Declared::Type => Self::Type,
+            Declared::Digits(digits) => Self::Digits(digits),
+            Declared::Length(length) => Self::Length(length),
+            Declared::Padded(length) => Self::Length(VARYING + length),
+            Declared::Varying => Self::Length(VARYING),
+            Declared::Vector => Self::Vector,
+        }
+    }
+}
+
+impl From<Stored> for Declared {
+    fn from(stored: Stored) -> Self {
+        match stored {
+            Stored::Nothing => Self::Nothing,
+            Stored::Type => Self::Type,
+            Stored::Digits(digits) => Self::Digits(digits),
+            Stored::Length(length) => match length.checked_sub(VARYING) {
+                Some(0) => Self::Varying,
+                Some(padded @ ..=MOST_PADDED) => Self::Padded(padded),
+                _ => Self::Length(length),
+            },
+            Stored::Vector => Self::Vector,
+        }
+    }
 }
 
 impl Declared {
@@ -55,9 +104,15 @@ impl Declared {
                     return None;
                 };
                 let is_padded = matches!(name, DataType::Char(_) | DataType::Character(_))
+                    && (1..=MOST_PADDED.into()).contains(&length)
                     && settings.has(Choice::Revised);
                 let declared = if is_padded { Self::Padded } else { Self::Length };
                 Some((Type::Text, declared(length.try_into().ok()?)))
+            }
+            DataType::Varchar(None) | DataType::CharacterVarying(None)
+                if settings.has(Choice::Revised) =>
+            {
+                Some((Type::Text, Self::Varying))
             }
             DataType::Timestamp(Some(digits @ 0..=6), zone) => Some((
                 Self::under(&DataType::Timestamp(None, *zone), settings)?.0,
@@ -69,6 +124,9 @@ impl Declared {
                 ArrayElemTypeDef::SquareBracket(item, _) | ArrayElemTypeDef::Qualified(item, _),
             ) => {
                 let (item, declared) = Self::under(item, settings)
+                    .map(|(ty, declared)| {
+                        (ty, if declared == Self::Varying { Self::Type } else { declared })
+                    })
                     .filter(|(ty, declared)| *declared == Self::Type || ty.is_number())?;
                 Some((Type::array_of(item)?, declared))
             }
@@ -103,6 +161,7 @@ impl Declared {
             (Self::Digits(digits), Type::Decimal(scale)) => format!("decimal({digits}, {scale})"),
             (Self::Digits(digits), _) if ty.is_timestamp() => format!("timestamp({digits})"),
             (Self::Length(length), _) => format!("varchar({length})"),
+            (Self::Varying, _) => "varchar".to_owned(),
             (Self::Padded(length), _) => format!("char({length})"),
             _ => format!("{ty:#}"),
         }

@@ -81,7 +81,29 @@ impl Connection {
         self.host.make_room(PIECE_BYTES).await?;
         let (columns, rows) = Box::pin(self.session.new_input(script, at)).await?;
         let (width, is_binary) = (columns.len(), options.format == CopyFormat::Binary);
-        let (reader, columns) = (Reader::new(options), with_codecs(columns, is_binary));
+        let (mut reader, columns) = (Reader::new(options), with_codecs(columns, is_binary));
+        for (name, is_null) in &options.forced {
+            let alike = (0..width).filter(|at| columns[*at].0.eq_ignore_ascii_case(name));
+            let missing = || {
+                Failure::new(
+                    SqlState::UNDEFINED_COLUMN,
+                    format!("this COPY has no column '{name}'"),
+                )
+            };
+            reader.forced.push((
+                alike.max_by_key(|at| columns[*at].0 == *name).ok_or_else(missing)?,
+                *is_null,
+            ));
+        }
+        if let Some((at, _)) =
+            reader.forced.iter().find(|(at, is_null)| reader.forced.contains(&(*at, !is_null)))
+        {
+            let message = format!(
+                "the column '{}' takes FORCE_NULL or FORCE_NOT_NULL, not both",
+                columns[*at].0
+            );
+            return Err(Failure::new(SqlState::UNSUPPORTED, message));
+        }
         let mut received = Received { reader, columns, rows, count: 0, is_binary };
         self.wire.hold_beside(UNWRITTEN_BYTES);
         let formats = vec![is_binary.into(); width];

@@ -20,6 +20,15 @@ impl Row {
         self.values.iter().map(|place| place.clone().map(|place| &self.bytes[place]))
     }
 
+    /// Says whether the text of a null is one at some place, with or without quotes.
+    fn force(&mut self, at: usize, null: &[u8], is_null: bool) {
+        let is_text = |place: &Range<usize>| self.bytes[place.clone()] == *null;
+        if self.values.get(at).is_some_and(|value| value.as_ref().is_none_or(is_text)) {
+            self.bytes.extend_from_slice(null);
+            self.values[at] = (!is_null).then_some(self.bytes.len() - null.len()..self.bytes.len());
+        }
+    }
+
     /// Ends the value that began at `start` of its bytes.
     fn end_value(&mut self, start: usize, is_null: bool) {
         self.values.push((!is_null).then_some(start..self.bytes.len()));
@@ -54,6 +63,8 @@ pub(crate) struct Reader<'o> {
     row: Row,
     /// Whether lines end in a bare carriage return. The first line decides, so that a stray one splits no row.
     has_bare_returns: Option<bool>,
+    /// The places of the [forced](CopyOptions::forced) columns.
+    pub(crate) forced: Vec<(usize, bool)>,
     has_head: bool,
     has_ended: bool,
 }
@@ -66,6 +77,7 @@ impl<'o> Reader<'o> {
             wanted: 0,
             row: Row::default(),
             has_bare_returns: None,
+            forced: Vec::new(),
             has_head: options.has_header || options.format == CopyFormat::Binary,
             has_ended: false,
         }
@@ -82,6 +94,11 @@ impl<'o> Reader<'o> {
             self.row.bytes.clear();
             self.row.values.clear();
             let cut = match is_binary {
+                // `pg_restore` sends empty lines there.
+                false if self.has_ended && self.unread.iter().all(|byte| *byte == b'\n') => {
+                    self.unread.clear();
+                    continue;
+                }
                 _ if self.has_ended => return Err(Malformed::AfterEnd),
                 true if self.has_head => head(&self.unread)?,
                 true => tuple(&self.unread, &mut self.row),
@@ -104,6 +121,9 @@ impl<'o> Reader<'o> {
             self.unread.advance(bytes + ending.len());
             self.wanted = 0;
             if !(std::mem::take(&mut self.has_head) || self.has_ended) {
+                self.forced.iter().for_each(|(at, is_null)| {
+                    self.row.force(*at, self.options.null.as_bytes(), *is_null)
+                });
                 return Ok(Some(&self.row));
             }
         }

@@ -166,7 +166,7 @@ async fn describe_change(
 }
 
 /// The columns of a table or a stream, also if a `WITH` query has its name.
-pub(super) async fn describe_named(run: &mut Run<'_>, name: &str) -> Result<Description, Error> {
+async fn describe_named(run: &mut Run<'_>, name: &str) -> Result<Description, Error> {
     let all = work_of(&Query::generated(format!("FROM {}", quoted(name))));
     run.with(StatementContext { with: None, ..run.cx }).describe_work(&all).await
 }

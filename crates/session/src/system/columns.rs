@@ -1,7 +1,7 @@
 //! The relations that list columns and their defaults.
 
 use cortado_engine::Type;
-use cortado_engine::postgres::{oid_of, row_of};
+use cortado_engine::postgres::{PgType, find, oid_named, oid_of, row_of};
 use cortado_engine::sql::{Declared, Generated, StoredColumn};
 use cortado_protocol::catalog::NameId;
 
@@ -14,15 +14,25 @@ use super::sheet::{Sheet, yes_or_no};
 /// What a type's modifier has more than its size.
 const MODIFIER_BASE: i64 = 4;
 
-/// The declared length of a text, and the oid and the names of its type.
-fn length(column: &StoredColumn) -> Option<(i64, (u32, &'static str, &'static str))> {
-    match (column.ty, column.declared?) {
-        (Type::Text, Declared::Length(length)) => {
-            Some((length.into(), (1_043, "varchar", "character varying")))
-        }
-        (Type::Text, Declared::Padded(length)) => {
-            Some((length.into(), (1_042, "bpchar", "character")))
-        }
+/// The declared length of a text.
+fn length(column: &StoredColumn) -> Option<i64> {
+    column.declared?.length().filter(|_| column.ty == Type::Text).map(i64::from)
+}
+
+/// The type that a column was declared with.
+fn type_of(column: &StoredColumn) -> &'static PgType {
+    let oid = match (column.ty, column.declared) {
+        (Type::Text, Some(Declared::Length(_) | Declared::Varying)) => oid_named("varchar"),
+        (Type::Text, Some(Declared::Padded(_))) => oid_named("bpchar"),
+        _ => None,
+    };
+    oid.and_then(find).map_or_else(|| row_of(column.ty), |(row, _)| row)
+}
+
+/// The declared fractional digits of a timestamp.
+fn precision(column: &StoredColumn) -> Option<i64> {
+    match column.declared? {
+        Declared::Digits(digits) if column.ty.is_timestamp() => Some(digits.into()),
         _ => None,
     }
 }
@@ -64,7 +74,22 @@ fn default_of(all: &Inventory, table: &Entry, at: usize) -> Option<String> {
     let serial = table.shape.extras.identity(at).filter(|own| own.generated == Generated::Serial);
     let sequence = serial.and_then(|own| all.by_id(NameId::of(own.sequence)));
     let next = sequence.map(|own| format!("nextval('{}'::regclass)", all.shown(own)));
-    next.or_else(|| table.shape.columns[at].constraints.default.clone())
+    next.or_else(|| written_default(&table.shape.columns[at]))
+}
+
+/// Tools know a constant by the spelling that PostgreSQL gives it.
+fn written_default(column: &StoredColumn) -> Option<String> {
+    let text = column.constraints.default.as_ref()?;
+    let inside = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    Some(match (&*text.to_lowercase(), inside) {
+        _ if !column.constraints.settings.is_revised => text.clone(),
+        (truth @ ("true" | "false"), _) => truth.to_owned(),
+        (_, Some(inside)) if !inside.replace("''", "").contains('\'') => {
+            let brackets = if column.ty.element().is_some() { "[]" } else { "" };
+            format!("{text}::{}{brackets}", type_of(column).sql_name)
+        }
+        _ => text.clone(),
+    })
 }
 
 /// When an identity column is generated: as a letter, and in words.
@@ -84,19 +109,17 @@ fn attribute_row<'s>(
 ) -> &'s mut Sheet {
     let is_array = column.ty.element().is_some();
     let storage = Storage::of(row_of(column.ty), is_array);
-    let size = length(column)
-        .map(|(length, _)| length)
-        .or(digits(column).map(|(all, scale)| all << 16 | scale));
+    let size = length(column).or(digits(column).map(|(all, scale)| all << 16 | scale));
     sheet
         .row()
         .set("attrelid", relation)
         .set("attname", &column.name)
-        .set("atttypid", length(column).map_or(oid_of(column.ty), |(_, (oid, ..))| oid))
+        .set("atttypid", if is_array { oid_of(column.ty) } else { type_of(column).oid })
         .set_all(&["attstattarget", "attcacheoff"], -1)
         .set("attlen", storage.len)
         .set("attnum", number)
         .set("attndims", u8::from(is_array))
-        .set("atttypmod", size.map_or(-1, |size| size + MODIFIER_BASE))
+        .set("atttypmod", size.map(|size| size + MODIFIER_BASE).or(precision(column)).unwrap_or(-1))
         .set("attbyval", storage.is_by_value)
         .set("attalign", storage.align)
         .set("attstorage", storage.strategy)
@@ -142,7 +165,7 @@ pub(super) fn columns(all: &Inventory, sheet: &mut Sheet) {
 }
 
 fn set_type(column: &StoredColumn, sheet: &mut Sheet) {
-    let row = row_of(column.ty);
+    let row = type_of(column);
     sheet
         .set("data_type", row.sql_name)
         .set("udt_catalog", DATABASE.1)
@@ -152,11 +175,9 @@ fn set_type(column: &StoredColumn, sheet: &mut Sheet) {
         (Type::Array(_), _) => {
             sheet.set("data_type", "ARRAY").set("udt_name", format!("_{}", row.name))
         }
-        (_, Some((length, (_, name, sql_name)))) => sheet
-            .set("data_type", sql_name)
-            .set("udt_name", name)
-            .set("character_maximum_length", length)
-            .set("character_octet_length", 4 * length),
+        (_, Some(length)) => {
+            sheet.set("character_maximum_length", length).set("character_octet_length", 4 * length)
+        }
         (Type::Int, _) => sheet
             .set("numeric_precision", i64::BITS)
             .set("numeric_precision_radix", 2)
@@ -169,6 +190,9 @@ fn set_type(column: &StoredColumn, sheet: &mut Sheet) {
             .set("numeric_precision_radix", 10)
             .set_some("numeric_scale", digits(column).map(|(_, scale)| scale)),
         (Type::Date, _) => sheet.set("datetime_precision", 0),
-        _ => sheet.set_some("datetime_precision", matches!(row.category, 'D' | 'T').then_some(6)),
+        _ => sheet.set_some(
+            "datetime_precision",
+            matches!(row.category, 'D' | 'T').then(|| precision(column).unwrap_or(6)),
+        ),
     };
 }

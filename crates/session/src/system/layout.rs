@@ -1,12 +1,12 @@
 //! The system relations and their columns.
 //!
 //! Each paragraph of the two text files is a relation: its name, its oid, and its columns as `name:type`. A column without a
-//! type has texts, and one that ends with `!` has no nulls.
+//! type has texts, and one that ends with `!` has no nulls. A 0 behind a type is its first subscript.
 
 use std::sync::LazyLock;
 
 use cortado_engine::Type;
-use cortado_engine::sql::StoredColumn;
+use cortado_engine::sql::{Declared, StoredColumn};
 
 use super::oids::Schema;
 
@@ -71,7 +71,8 @@ impl Layout {
 fn column(word: &str) -> Option<StoredColumn> {
     let typed = word.trim_end_matches('!');
     let (name, ty) = typed.split_once(':').unwrap_or((typed, "text"));
-    let mut column = StoredColumn::new(name, type_named(ty)?);
+    let mut column = StoredColumn::new(name, type_named(ty.trim_end_matches('0'))?);
+    column.declared = ty.ends_with('0').then_some(Declared::Vector);
     column.constraints.not_null = typed != word;
     Some(column)
 }

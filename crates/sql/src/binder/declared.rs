@@ -3,7 +3,7 @@
 
 use cortado_expr::{Declared, Function, NodeId, Op};
 use cortado_logical::{ColumnId, StoredColumn, Table};
-use cortado_types::Type;
+use cortado_types::{Choice, Type};
 
 use super::Binder;
 use super::scope::Rows;
@@ -13,7 +13,10 @@ impl Binder<'_> {
     pub(super) fn as_declared(&mut self, mut rows: Rows) -> Rows {
         let says_more = |column: &StoredColumn| {
             column.ty != column.ty.plain()
-                || matches!(column.declared, Some(Declared::Digits(_) | Declared::Padded(_)))
+                || matches!(
+                    column.declared,
+                    Some(Declared::Digits(_) | Declared::Padded(_) | Declared::Vector)
+                )
         };
         let mut tables = self.plan.tables.iter();
         if !tables
@@ -50,8 +53,14 @@ impl Binder<'_> {
     ) -> Option<NodeId> {
         let (own, value) = (self.plan.scalars.column_type(column), self.read(column));
         if let (Some(Declared::Padded(length)), Type::Text, false) = (declared, own, self.is_view) {
-            let length = self.constant(length.into(), Type::Int);
-            return self.compiler().invoke("rpad", &[value, length]).ok();
+            return Some(self.compiler().with_blanks(value, length));
+        }
+        if declared == Some(Declared::Vector)
+            && own.element().is_some()
+            && item.plain() == own
+            && self.has(Choice::Revised)
+        {
+            return self.compiler().vector_text(value).ok();
         }
         let mut types = [Some(item), Type::array_of(item)].into_iter().flatten();
         let ty = types.find(|ty| *ty != own && ty.plain() == own)?;

@@ -33,7 +33,7 @@ impl Binder<'_> {
                 .as_ref()
                 .and_then(|all| all.get(id))
                 .filter(|(own, _)| *own == ty)
-                .and_then(|(_, declared)| *declared);
+                .and_then(|(_, declared)| declared.filter(|own| *own != Declared::Vector));
             StoredColumn {
                 declared: self.is_corrected().then(|| {
                     declared(query, name, ty, &self.catalog.settings)

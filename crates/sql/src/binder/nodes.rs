@@ -84,6 +84,11 @@ impl Binder<'_> {
         let (mut columns, mut nodes) = (Vec::new(), Vec::new());
         for (name, node) in values {
             let column = self.column(name, node);
+            let scalars = &mut self.plan.scalars;
+            let declared = scalars
+                .as_column(node)
+                .and_then(|own| scalars.program.remarks.declared.get(&own).copied());
+            scalars.program.remarks.declared.extend(declared.map(|own| (column.id, own)));
             nodes.push((column.id, node));
             columns.push(column);
         }

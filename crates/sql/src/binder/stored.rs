@@ -6,7 +6,7 @@ use cortado_expr::{Comparison, Declared, Op};
 use cortado_logical::{
     ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
 };
-use cortado_types::{SqlState, Type};
+use cortado_types::{Choice, SqlState, Type};
 use sqlparser::ast::Ident;
 
 use super::Binder;
@@ -40,10 +40,15 @@ impl<'c> Binder<'c> {
             (!key.is_empty() && !self.is_view)
                 .then(|| [key, columns.iter().map(|(id, _)| *id).collect()]),
         );
-        let is_padded =
-            |at: &usize| matches!(stored.columns[*at].declared, Some(Declared::Padded(_)));
-        let padded = columns.iter().filter(|(_, at)| is_padded(at)).map(|(id, _)| *id);
-        self.plan.scalars.program.remarks.padded.extend(padded);
+        for (id, at) in &columns {
+            let declared = stored.columns[*at].declared.filter(|own| match own {
+                Declared::Vector => {
+                    self.has(Choice::Revised) || stored.columns[*at].ty == Type::Text
+                }
+                _ => matches!(own, Declared::Padded(_)),
+            });
+            self.plan.scalars.program.remarks.declared.extend(declared.map(|own| (*id, own)));
+        }
         let first = scope.0.first().map(|entry| entry.id);
         if stored.masks.is_empty() && !stored.shows_ids && !self.may_name_rows {
             self.scanned.push(Scanned { first, table, row: None });

@@ -58,6 +58,12 @@ impl Reader<'_> {
         if self.parser.peek_token_ref().token == Token::LParen {
             self.list(|reader| {
                 let name = reader.word_or_text().to_lowercase();
+                if matches!(&*name, "force_null" | "force_not_null") {
+                    return reader.list(|reader| {
+                        given.push((name.clone(), reader.parser.parse_identifier()?.value));
+                        Ok(())
+                    });
+                }
                 let is_bare =
                     matches!(reader.parser.peek_token_ref().token, Token::Comma | Token::RParen);
                 given.push((name, if is_bare { "true".to_owned() } else { reader.word_or_text() }));
@@ -97,10 +103,13 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileEr
             ("delimiter", _, Some(sign)) if has_lines && sign != b'\\' => options.delimiter = sign,
             ("null", ..) if has_lines => options.null = value,
             ("quote", _, Some(sign)) if is_csv => (options.quote, options.escape) = (sign, sign),
+            ("force_null" | "force_not_null", ..) if is_csv => {
+                options.forced.push((value, name == "force_null"))
+            }
             ("escape", _, Some(sign)) if is_csv => options.escape = sign,
             _ => {
                 return Err(format!(
-                    "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE or ESCAPE"
+                    "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE, ESCAPE, FORCE_NULL or FORCE_NOT_NULL"
                 ).into());
             }
         }

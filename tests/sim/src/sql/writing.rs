@@ -1,6 +1,7 @@
 //! Writers: shipped sessions that change the same tables and streams in transactions.
 
 mod answer;
+mod constraints;
 mod crowd;
 mod events;
 mod journal;

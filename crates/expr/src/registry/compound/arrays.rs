@@ -62,6 +62,10 @@ pub(super) static ENTRIES: &[Entry] = &[
         value(array::of((1..=arrays::length(r).unwrap_or(0)).map(Some)))
     })
     .internal(),
+    rowwise("vector_places", &[Array, INT], INTS, |r| {
+        value(array::of((0..arrays::length(r).unwrap_or(0)).map(Some)))
+    })
+    .internal(),
     rowwise("array_any", &[Array, Item, INT], BOOL, arrays::any).nulls_from(1).internal(),
     rowwise("array_has_all", &[Array, Array], BOOL, |r| value(!arrays::shared(r).contains(&false)))
         .internal(),

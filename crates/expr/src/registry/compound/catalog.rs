@@ -113,6 +113,16 @@ pub(super) static ENTRIES: &[Entry] = &[
         ))
     })
     .internal(),
+    rowwise("vector_place", &[INT], INT, |r| value(r.narrow(0).saturating_add(1))).internal(),
+    rowwise("name_item", &[TEXT, INT], TEXT, |r| {
+        or_null(
+            usize::try_from(r.number(1) - 1)
+                .ok()
+                .and_then(|at| r.text(0).chars().nth(at))
+                .map(String::from),
+        )
+    })
+    .internal(),
     rowwise("column_key", &[INT, TEXT], TEXT, |r| value(format!("{} {}", r.number(0), r.text(1))))
         .internal(),
     rowwise("owners_acl", &[TEXT, TEXT], TEXTS, |r| {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cortado_engine::Type;
 use cortado_engine::sql::{
     Check, Choice, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query,
-    Settings, Shown, SqlState, StoredColumn, quoted,
+    Settings, Shown, SqlState, StoredColumn, quoted, quoted_key,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -45,12 +45,12 @@ pub(crate) async fn show_create(
             for key in &table.extras.foreign_keys {
                 let Some(parent) = run.txn.linked_table(key.table).await? else { continue };
                 let clause =
-                    key.clause(&quoted_parts(&parent.name), [&table.columns, &parent.columns]);
+                    key.clause(&quoted_key(&parent.name), [&table.columns, &parent.columns]);
                 foreign.push(format!("CONSTRAINT {} {clause}", quoted(&key.name)));
             }
             Some(match table.extras.numbering {
                 Some(numbering) => {
-                    format!("CREATE SEQUENCE {} {}", quoted_parts(&table.name), numbering.clauses())
+                    format!("CREATE SEQUENCE {} {}", quoted_key(&table.name), numbering.clauses())
                         .trim_end()
                         .to_owned()
                 }
@@ -100,7 +100,7 @@ async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Err
     if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
         text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
     }
-    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted_parts(&view.name), list(names)))
+    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted_key(&view.name), list(names)))
 }
 
 async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
@@ -115,7 +115,7 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     let refused = || Error::coded(SqlState::UNSUPPORTED, message);
     let (bare, is_in_schema) = (stream.listed.bare(), stream.is_in_schema);
     let text = statement_of(bare, &schema.text, &schema.columns).ok_or_else(refused)?;
-    Ok(Some(if is_in_schema { text.replacen(&quoted(bare), &quoted_parts(bare), 1) } else { text }))
+    Ok(Some(if is_in_schema { text.replacen(&quoted(bare), &quoted_key(bare), 1) } else { text }))
 }
 
 async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
@@ -138,7 +138,7 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
         ));
     }
     let options = with_options(&options::of_spec(&spec));
-    let (name, query) = (quoted_parts(&named.bare), open.view.query());
+    let (name, query) = (quoted_key(&named.bare), open.view.query());
     Ok(Some(format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}")))
 }
 
@@ -216,8 +216,7 @@ fn table_text(
                 items.push(format!("CONSTRAINT {} UNIQUE ({columns})", quoted(&index.name)))
             }
             _ => {
-                later +=
-                    &format!("; {}", index.statement(&quoted_parts(&table.name), &table.columns))
+                later += &format!("; {}", index.statement(&quoted_key(&table.name), &table.columns))
             }
         }
     }
@@ -230,14 +229,9 @@ fn table_text(
     };
     format!(
         "CREATE {kind}TABLE {} ({}){on_commit}{later}",
-        quoted_parts(&table.name),
+        quoted_key(&table.name),
         items.join(", ")
     )
-}
-
-/// A name that may have its schema.
-fn quoted_parts(name: &str) -> String {
-    Vec::from_iter(name.splitn(2, '.').map(quoted)).join(".")
 }
 
 fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {

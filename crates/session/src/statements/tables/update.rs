@@ -2,8 +2,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Change, Privileges, ROW_COLUMN, SequenceOptions, SqlState, Statement, StoredTable,
-    names_rows, quoted,
+    Assignment, Change, Privileges, Query, ROW_COLUMN, SequenceOptions, SqlState, Statement,
+    StoredTable, names_rows, quoted, quoted_key,
 };
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::part::Part;
@@ -18,7 +18,7 @@ use crate::statements::sequences::renumber;
 use crate::tables::delta::Delta;
 use crate::tables::key_steps::DeltaStep;
 use crate::tables::{Step, Table, clauses_of, compaction};
-use crate::work::{all_of, work_of};
+use crate::work::work_of;
 use crate::{Answer, Kind, Run};
 
 pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {
@@ -106,7 +106,8 @@ pub(crate) async fn lock_tables(
         ));
     }
     for name in names {
-        run.describe_work(&work_of(&all_of(name))).await?;
+        run.describe_work(&work_of(&Query::generated(format!("FROM {}", quoted_key(name)))))
+            .await?;
         if !keeps_rows {
             continue;
         }

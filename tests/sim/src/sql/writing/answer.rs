@@ -24,6 +24,8 @@ pub(super) enum Answer {
     Retired,
     /// A balance would be below zero.
     Overdrawn,
+    /// A row would reference none.
+    Dangling,
 }
 
 impl Answer {
@@ -50,6 +52,7 @@ impl Answer {
                 SqlState::UNDEFINED_TABLE => Self::NoTable,
                 SqlState::DUPLICATE_TABLE => Self::NameTaken,
                 SqlState::UNIQUE => Self::KeyTaken,
+                SqlState::FOREIGN_KEY => Self::Dangling,
                 SqlState::NO_SUCH_KEY => Self::NoKey,
                 SqlState::INVALID_ARGUMENT => Self::Retired,
                 code if code.to_string() == "23514" => Self::Overdrawn,

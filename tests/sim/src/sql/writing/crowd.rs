@@ -9,6 +9,7 @@ use cortado_session::Session;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
+use super::constraints;
 use super::events::{CUSTOMERS, OnEvents, STREAMS};
 use super::model::Statement;
 use super::script::{self, Intent, KEYS, Scope, Usage};
@@ -27,7 +28,7 @@ pub(super) struct Errand {
     pub(super) outcome: Option<Result<(), Error>>,
 }
 
-/// The transactions of each session. Only with [`Scope::Spanning`] do they use credits and a stream.
+/// The transactions of each session. With [`Scope::Apart`] they use no credits and no stream.
 pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Vec<Errand>> {
     let (table, keys, kinds) = match scope {
         Scope::Spanning if rng.random_bool(0.8) => (CREDITS, CUSTOMERS, 16),
@@ -47,6 +48,7 @@ pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Ve
             *last_event.insert(repeated.unwrap_or_else(|| usage.event(rng)))
         };
         let statements = match same_kind.unwrap_or_else(|| rng.random_range(0..kinds)) {
+            _ if scope == Scope::Constrained => constraints::drawn(rng),
             0..2 => vec![charge(key, amount)],
             2 => vec![charge(key, -amount)],
             3..6 => vec![charge(key, amount), charge(rng.random_range(0..keys), -amount)],

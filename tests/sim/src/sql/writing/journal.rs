@@ -36,6 +36,8 @@ pub struct Changes {
     pub in_crowds: usize,
     /// Statements that a `CHECK` has refused.
     pub overdrafts: usize,
+    /// Those that a foreign key has refused.
+    pub dangling: usize,
     /// Statements that were cancelled before their commit.
     pub cancelled: usize,
     /// Attempts with an idempotency key whose outcome was unknown, and which were repeated.
@@ -66,6 +68,7 @@ impl std::ops::AddAssign for Changes {
     fn add_assign(&mut self, other: Self) {
         self.commits += other.commits;
         self.on_streams += other.on_streams;
+        self.dangling += other.dangling;
         self.in_crowds += other.in_crowds;
         self.overdrafts += other.overdrafts;
         self.cancelled += other.cancelled;
@@ -123,6 +126,7 @@ impl Journal {
             Effect::None if answers.is_empty() => return,
             Effect::None => {
                 self.changes.too_late += usize::from(answers[0].1 == Answer::Retired);
+                self.changes.dangling += usize::from(answers[0].1 == Answer::Dangling);
                 self.changes.overdrafts += usize::from(answers[0].1 == Answer::Overdrawn);
             }
             Effect::Unknown => self.changes.unknown += 1,

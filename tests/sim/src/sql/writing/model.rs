@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, Row};
+use super::constraints::{self, LINKED};
 use super::events::{self, CUSTOMERS, Events, KEPT, OnEvents, STREAMS};
 use super::tables::{Action, CREDITS, Tables};
 
@@ -92,6 +93,9 @@ impl Database {
     /// After an error, the database is of no more use.
     fn apply(&mut self, statement: &Statement, kept_from: i64) -> Answer {
         match statement {
+            Statement::Table(table, action) if LINKED.contains(table) => {
+                constraints::apply(action, table, &mut self.tables)
+            }
             Statement::Table(table, action) => action.apply(table, &mut self.tables),
             Statement::Stream(stream, action) => {
                 action.apply(self.streams.entry(stream).or_default(), kept_from)

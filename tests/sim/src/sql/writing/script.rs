@@ -7,6 +7,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
 use super::answer::Row;
+use super::constraints;
 use super::events::{CUSTOMERS, KEPT, OnEvents, STREAMS};
 use super::model::Statement;
 use super::tables::{Action, CREDITS, OnTaken, TABLES};
@@ -32,6 +33,8 @@ pub(super) enum Scope {
     Apart,
     /// From protocol 25 on, transactions span tables and streams, and snapshots and backups have one moment.
     Spanning,
+    /// The same, and some tables have constraints.
+    Constrained,
 }
 
 impl Scope {
@@ -77,8 +80,9 @@ pub(super) fn read_meters(scope: Scope) -> Vec<Statement> {
     let reads = |stream: &&'static str| {
         [OnEvents::Select, OnEvents::SelectView].map(|read| Statement::Stream(stream, read))
     };
-    let credits = (scope == Scope::Spanning).then_some(Statement::Table(CREDITS, Action::Select));
-    scope.streams().iter().flat_map(reads).chain(credits).collect()
+    let credits = (scope != Scope::Apart).then_some(Statement::Table(CREDITS, Action::Select));
+    let linked = if scope == Scope::Constrained { constraints::read() } else { Vec::new() };
+    scope.streams().iter().flat_map(reads).chain(credits).chain(linked).collect()
 }
 
 /// A transaction over tables.
@@ -136,6 +140,9 @@ pub(super) struct Usage(BTreeMap<i64, i64>);
 impl Usage {
     /// A transaction with a stream.
     pub(super) fn intent(&mut self, rng: &mut StdRng, metering: Metering, scope: Scope) -> Intent {
+        if scope == Scope::Constrained && rng.random_bool(0.6) {
+            return Intent::Run(constraints::drawn(rng));
+        }
         let streams = scope.streams();
         let first = usize::from(rng.random_bool(0.2));
         let [own, other] = [first, first + 1]
@@ -145,7 +152,7 @@ impl Usage {
         let read = if rng.random() { OnEvents::Select } else { OnEvents::SelectView };
         let kinds = match scope {
             Scope::Apart => 8,
-            Scope::Spanning => 26,
+            Scope::Spanning | Scope::Constrained => 26,
         };
         let (kind, known) = (rng.random_range(0..kinds), self.known(rng));
         let mut change = || self.change(rng, metering, scope);

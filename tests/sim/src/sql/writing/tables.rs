@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, Row};
+use super::constraints;
 
 /// The names of the tables. All writers use the same ones.
 pub(super) const TABLES: [&str; 2] = ["checking", "savings"];
@@ -17,7 +18,7 @@ pub(super) type Tables = BTreeMap<&'static str, Rows>;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rows {
     has_key: bool,
-    sorted: Vec<Row>,
+    pub(super) sorted: Vec<Row>,
 }
 
 impl Rows {
@@ -82,7 +83,8 @@ impl Action {
         match self {
             Self::Create { has_key } => {
                 let key = if *has_key { " PRIMARY KEY" } else { "" };
-                let check = if table == CREDITS { " CHECK (v >= 0)" } else { "" };
+                let check =
+                    if table == CREDITS { " CHECK (v >= 0)" } else { constraints::clauses(table) };
                 format!("CREATE TABLE {table} (k bigint{key}, v bigint{check})")
             }
             Self::Load(_) => format!("INSERT INTO {table} SELECT k, v FROM '{FILE}'"),

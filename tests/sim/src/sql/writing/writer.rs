@@ -18,6 +18,7 @@ use rand::{RngExt, SeedableRng};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
+use super::constraints;
 use super::crowd::{self, Errand};
 use super::events::definitions;
 use super::journal::{Journal, caller};
@@ -39,6 +40,8 @@ const PERCENT_ON_NODES: u64 = 12;
 const CROWDS: f64 = 0.2;
 /// Of the transactions that can have an idempotency key, this share does. As many of these run again after their commit.
 const KEYED: f64 = 0.3;
+/// So many seeds have one whose tables have constraints.
+const CONSTRAINED_EVERY: u64 = 3;
 /// Sessions may believe the protocol of their cluster for so long.
 const TERMS_TIME: Duration = Duration::from_secs(1);
 
@@ -56,7 +59,14 @@ pub(crate) fn writer(
     Hosted::new(async move |machine| {
         let folder = TempDir::new().map_err(|error| error.to_string())?;
         let (process, scope) = (None, Scope::Apart);
-        Writer { machine, scenario, journal, rng, folder, hesitation, process, scope }.run().await
+        let widest = if seed.is_multiple_of(CONSTRAINED_EVERY) {
+            Scope::Constrained
+        } else {
+            Scope::Spanning
+        };
+        Writer { machine, scenario, journal, rng, folder, hesitation, process, scope, widest }
+            .run()
+            .await
     })
 }
 
@@ -71,6 +81,8 @@ struct Writer {
     process: Option<Process>,
     /// What the protocol in force allows.
     scope: Scope,
+    /// What it becomes with protocol 25.
+    widest: Scope,
 }
 
 struct Process {
@@ -134,9 +146,12 @@ impl Writer {
             && self.scope == Scope::Apart
             && since.is_some_and(|since| elapsed() > since + TERMS_TIME)
         {
-            (self.scope, self.process) = (Scope::Spanning, None);
-
+            (self.scope, self.process) = (self.widest, None);
             while self.transact(&script::create_credits()).await? == Effect::Unknown {}
+            let linked = Intent::Run(constraints::create());
+            while self.scope == Scope::Constrained
+                && self.transact(&linked).await? == Effect::Unknown
+            {}
         }
         Ok(())
     }
