@@ -103,11 +103,10 @@ def constrained_inserts(ours: Postgres, rows: int, runs: int, seconds: int) -> I
 
 
 def pgbench(ours: Postgres, runs: int, seconds: int) -> Iterator[Figure]:
-    script = run("sh", "-c", "pgbench --show-script=tpcb-like 2>&1").replace(":scale", str(BRANCHES))
     with start_postgres() as theirs:
         for server in [ours, theirs]:
             run("pgbench", "-qi", "-s", BRANCHES, server.url)
-        load = (script, BRANCHES, seconds)
+        load = (None, BRANCHES, seconds)
         rates = in_turns(runs, lambda: ours.per_second(*load), lambda: theirs.per_second(*load))
     sums = "SELECT (SELECT sum(abalance) FROM pgbench_accounts) = sum(delta) FROM pgbench_history"
     check("the books", ours.sql(sums), "t")

@@ -43,9 +43,10 @@ class Postgres:
     def sql(self, text: str) -> str:
         return run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", self.url, text=text).strip()
 
-    def per_second(self, script: str, clients: int, seconds: int) -> float:
-        options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "--max-tries", 0, "-f", "-"]
-        report = run("pgbench", *options, self.url, text=script)
+    def per_second(self, script: str | None, clients: int, seconds: int) -> float:
+        """The rate of a script, or else of pgbench's own."""
+        options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "--max-tries", 0]
+        report = run("pgbench", *options, *(["-f", "-"] if script else []), self.url, text=script or "")
         return float(re.findall(r"tps = ([\d.]+)", report)[0])
 
 

@@ -56,6 +56,7 @@ def test_other_cursors_and_too_many_are_refused(url: str) -> None:
 
 def test_a_held_cursor_outlasts_a_commit_and_no_rollback(alike):
     held, listed = "DECLARE {} CURSOR WITH HOLD FOR VALUES (1), (2), (3)", "SELECT name, is_holdable FROM pg_cursors"
-    script = [held.format("alone"), "BEGIN", held.format("kept"), "DECLARE brief CURSOR FOR VALUES (1)", "FETCH kept", listed]
-    script += ["COMMIT", "BEGIN", held.format("lost"), "FETCH kept", "ROLLBACK", "FETCH ALL kept", "FETCH lost", "CLOSE alone"]
+    script = [held.format("alone"), "BEGIN", held.format("kept"), "DECLARE brief CURSOR FOR VALUES (1)", "FETCH kept"]
+    script += [listed, "COMMIT", "BEGIN", held.format("lost"), "FETCH kept", "ROLLBACK"]
+    script += ["FETCH ALL kept", "FETCH lost", "CLOSE alone"]
     alike(lambda url: [outcome for outcome in outcomes(url, [*script, listed]) if not outcome[0].startswith("DECLARE")])

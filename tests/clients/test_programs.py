@@ -33,7 +33,8 @@ def run(*command, **options):
 
 
 def restore(url, dump, *options):
-    program = ["pg_restore", "--no-owner", "--exit-on-error"] if dump.startswith(b"PGDMP") else ["psql", "-X", "-v", "ON_ERROR_STOP=1"]
+    is_archive = dump.startswith(b"PGDMP")
+    program = ["pg_restore", "--no-owner", "--exit-on-error"] if is_archive else ["psql", "-Xv", "ON_ERROR_STOP=1"]
     run(*program, *options, "-d", url, input=dump)
 
 
@@ -56,7 +57,8 @@ def test_a_dump_has_owners_and_grants(own_cluster, postgres):
     outcomes(postgres, [f"CREATE ROLE {user}", "CREATE ROLE analysts"])
     restore(postgres, run("pg_dump", url))
     rights = "has_schema_privilege('analysts', 'archive', 'USAGE'), has_table_privilege('analysts', '{}', 'SELECT')"
-    asked = [f"SELECT {rights.format(name)}" for name in ["owed", "invoices"]] + ["SELECT viewowner FROM pg_views WHERE viewname = 'owed'"]
+    asked = [f"SELECT {rights.format(name)}" for name in ["owed", "invoices"]]
+    asked += ["SELECT viewowner FROM pg_views WHERE viewname = 'owed'"]
     for server in [postgres, url]:
         assert [rows for _, rows in outcomes(server, asked)] == [[(True, True)], [(True, False)], [(user,)]]
 
@@ -102,7 +104,7 @@ def test_postgres_fdw_reads_and_changes_tables(shop, postgres):
             for statement in [
                 "INSERT INTO prices VALUES ('tiny', 0.000001, true) RETURNING model",
                 "UPDATE prices SET active = false WHERE price < 0.00001 RETURNING model",
-                "UPDATE prices SET price = price * factor FROM raises WHERE raises.model = prices.model RETURNING price",
+                "UPDATE prices SET price = price * factor FROM raises r WHERE r.model = prices.model RETURNING price",
                 "DELETE FROM calls USING raises WHERE raises.model = calls.model RETURNING id",
                 "SELECT model, price, count(id) FROM prices LEFT JOIN calls USING (model) GROUP BY 1, 2",
             ]:

@@ -40,7 +40,8 @@ class Project:
 
 def test_dbt_builds_invoices_over_a_meter(alike, postgres, tmp_path):
     def use(url):
-        dbt, columns = Project("dbt", url, tmp_path), "id text PRIMARY KEY, time timestamptz, subject text, tokens bigint"
+        dbt = Project("dbt", url, tmp_path)
+        columns = "id text PRIMARY KEY, time timestamptz, subject text, tokens bigint"
         meter = "VIEW monthly AS SELECT subject, date_trunc('month', time) AS month, sum(tokens) AS tokens FROM usage"
         if url == postgres:
             dbt.sql(f"CREATE TABLE usage ({columns}); CREATE {meter} GROUP BY 1, 2")
