@@ -131,3 +131,16 @@ CREATE TEMP TABLE scratch (id serial, name text UNIQUE)
 INSERT INTO scratch (name) VALUES ('a'), ('b') RETURNING id
 INSERT INTO scratch (name) VALUES ('a')
 DROP TABLE scratch
+-- The actions of foreign keys follow all parts of a statement
+CREATE TABLE p (id bigint PRIMARY KEY, at timestamp(0) UNIQUE, n numeric(3, 1) UNIQUE)
+CREATE TABLE c (id bigint, p bigint REFERENCES p ON DELETE CASCADE, at timestamp REFERENCES p (at), n numeric(9, 1) REFERENCES p (n))
+INSERT INTO p VALUES (1, NULL), (2, NULL), (3, '2020-01-01')
+INSERT INTO c VALUES (1, 1), (2, 1), (3, 2)
+WITH gone AS (DELETE FROM p WHERE id = 1 RETURNING id) UPDATE c SET p = 3 WHERE p IN (SELECT id FROM gone)
+WITH gone AS (DELETE FROM p WHERE id = 2) SELECT count(*) FROM c
+SELECT id, p FROM c
+INSERT INTO c (at) VALUES ('2020-01-01 00:00:00.3')
+INSERT INTO c (n) VALUES (12345)
+CREATE TABLE twice AS SELECT n, least(n, 9) AS v FROM generate_series(1, 10) AS n
+DELETE FROM twice AS a USING twice AS b WHERE a.v = b.v AND a.ctid > b.ctid RETURNING a.n
+SELECT n FROM twice WHERE ctid = '(0,2)' OR ctid IN (SELECT max(ctid) FROM twice)

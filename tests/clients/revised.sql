@@ -37,3 +37,7 @@ SELECT 40000::smallint
 SELECT interval '1 day 1 day'
 SELECT '1 hour 2 hours'::interval
 SELECT 1.5::integer, '15'::integer, 400::smallint, interval '1 day 1 hour', interval 'P1MT1M' = interval '1 month 1 minute'
+CREATE TABLE bracketed AS (SELECT c::text::varchar(10) AS c, length(c)::numeric(10, 2) AS n, 'x' || v AS open FROM code)
+CREATE TABLE nested AS (WITH f AS (SELECT v::varchar(9) AS v, length(v)::numeric(7, 1) AS n, 'a'::varchar(3) AS k FROM code) SELECT * FROM f)
+SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid IN ('bracketed'::regclass, 'nested'::regclass) AND attnum > 0 ORDER BY 1
+SELECT TRIM(BOTH FROM ' a '), trim(LEADING FROM ' a '), trim( TRAILING FROM ' a '), trim(BOTH 'x' FROM 'xax')

@@ -44,6 +44,11 @@ UPDATE bills SET own = nextval('bills_own_seq') WHERE note = 'b' RETURNING own
 SELECT pg_get_serial_sequence('bills', 'own'), pg_get_serial_sequence('bills', 'id')
 SELECT setval(pg_get_serial_sequence('"bills"', 'own'), coalesce(max(own), 1), max(own) IS NOT NULL) FROM bills
 INSERT INTO bills (note) VALUES ('e') RETURNING own
+BEGIN
+ALTER TABLE bills ALTER own SET DEFAULT nextval('numbers')
+SELECT nextval('numbers')
+ROLLBACK
+SELECT (SELECT nextval('numbers')) FROM refunds
 DROP SEQUENCE numbers
 ALTER SEQUENCE numbers RENAME TO tickets
 ALTER TABLE bills_own_seq RENAME TO own_numbers

@@ -124,3 +124,22 @@ def test_a_restore_brings_constraints_and_numbers_back(own_cluster, tmp_path):
     own_cluster.run("backup", "restore", vault)
     own_cluster.run("local", "kill", "node-1")
     assert results(url, [*VIOLATIONS, NEW_PERSON.format("cy")]) == ["23505", "23503", "23503", [(3,)]]
+
+
+def test_what_would_give_wrong_numbers_or_rows_is_refused(url):
+    results(url, ["CREATE SEQUENCE s; CREATE TABLE t (a bigserial, b bigint); INSERT INTO t (b) VALUES (1), (2)"])
+    refused = [
+        "SELECT nextval('s'), currval('s') FROM t",
+        "UPDATE t SET b = (SELECT nextval('s') WHERE t.a > 0)",
+        "SELECT * FROM t, LATERAL (SELECT nextval('s'), t.a) AS own",
+        "INSERT INTO t VALUES (DEFAULT, currval('t_a_seq'))",
+        "SELECT setval('s', 400) LIMIT 0",
+        "WITH t AS (SELECT 1 AS a) MERGE INTO t USING t AS s ON t.a = s.a WHEN NOT MATCHED THEN INSERT VALUES (s.a)",
+    ]
+    assert results(url, [*refused, "SELECT nextval('s')"]) == [*["0A000"] * len(refused), [(1,)]]
+
+
+def test_a_deferred_check_follows_its_table_to_a_new_owner(own_cluster):
+    tables = "CREATE TABLE p (id bigint PRIMARY KEY); CREATE TABLE c (p bigint REFERENCES p INITIALLY DEFERRED)"
+    script = [tables, "BEGIN", "INSERT INTO c VALUES (1)", "ALTER TABLE c OWNER TO other", "COMMIT"]
+    assert results(own_cluster.login("admin")[0], script)[2:] == [1, -1, "23503"]

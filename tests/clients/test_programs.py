@@ -61,6 +61,7 @@ def test_a_dump_has_owners_and_grants(own_cluster, postgres):
     asked += ["SELECT viewowner FROM pg_views WHERE viewname = 'owed'"]
     for server in [postgres, url]:
         assert [rows for _, rows in outcomes(server, asked)] == [[(True, True)], [(True, False)], [(user,)]]
+    assert outcomes(postgres, ["SELECT has_schema_privilege('analysts', 'public', 'USAGE')"])[0][1] == [(True,)]
 
 
 def test_a_meter_leaves_as_tables(own_cluster, postgres):

@@ -30,6 +30,7 @@ use crate::job::Done;
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
 use crate::sources::{Sources, ViewRows};
+use crate::tables::delta::Delta;
 use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::{Answer, Event, Rows, StatementContext, Transaction};
 
@@ -44,6 +45,8 @@ pub(crate) struct Runner {
     intake: Intake,
     pub(crate) performed: effects::Performed,
     pub(crate) effects: effects::SessionEffects,
+    /// The changes of the present statement's parts, whose foreign keys wait for its end.
+    pub(crate) postponed: Vec<(JobId, Delta)>,
     /// The load of the present statement, if this process has computed it.
     own_load: Option<OwnLoad>,
 }
@@ -82,6 +85,7 @@ impl Runner {
             intake: Intake::default(),
             performed: Default::default(),
             effects: Default::default(),
+            postponed: Vec::new(),
             own_load: None,
         }
     }
@@ -103,6 +107,7 @@ impl Runner {
         (self.intake, self.own_load) = (intake, None);
         self.performed.begin_attempt();
         self.effects.assigned.clear();
+        self.postponed.clear();
     }
 }
 

@@ -24,6 +24,8 @@ pub(crate) mod vacuum;
 mod views;
 mod with;
 
+use std::pin::Pin;
+
 use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
@@ -52,7 +54,7 @@ use self::streams::warnings::{acknowledge_stream, acknowledge_view};
 use self::streams::{alter_stream, create_stream, drop_stream, show_streams};
 use self::tables::alter::alter_table;
 use self::tables::insert::{create_table, insert_rows};
-use self::tables::integrity::check_suspects;
+use self::tables::integrity::end_statement;
 use self::tables::returning::refuse_returning;
 use self::tables::update::{change_rows, lock_tables, truncate};
 use self::views::alter::alter_view;
@@ -73,11 +75,11 @@ pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
         true => execute_part(run).await?,
         false => dispatch(run).await?,
     };
-    if run.txn.has_suspects() {
-        Box::pin(check_suspects(run, run.cx.is_in_block)).await?;
+    if run.txn.has_suspects() || !run.runner.postponed.is_empty() {
+        apart(|| end_statement(run)).await?;
     }
     if let Some(note) = note.filter(|_| !matches!(answer, Answer::Unchanged)) {
-        Box::pin(record(run, note)).await?;
+        apart(|| record(run, note)).await?;
     }
     Ok(answer)
 }
@@ -120,33 +122,33 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         Statement::Copy { query, to } => {
             run_query(run, query, |rows| Answer::Copy { rows, to: to.clone() }).await
         }
-        Statement::Explain { query, analyze } => explain(run, query, *analyze).await,
-        Statement::Describe(query) => describe_query(run, query).await,
+        Statement::Explain { query, analyze } => apart(|| explain(run, query, *analyze)).await,
+        Statement::Describe(query) => apart(|| describe_query(run, query)).await,
 
         Statement::Insert(insert) | Statement::CopyIn(insert, _) => {
             match changed_stream(run, &insert.name).await? {
-                Some(stream) => Box::pin(insert_events(run, stream, insert)).await,
-                None => insert_rows(run, insert).await,
+                Some(stream) => apart(|| insert_events(run, stream, insert)).await,
+                None => apart(|| insert_rows(run, insert)).await,
             }
         }
         Statement::Change(change) => {
             if let Some(stream) = changed_stream(run, &change.name).await? {
-                Box::pin(correct_events(run, stream, change)).await
+                apart(|| correct_events(run, stream, change)).await
             } else if let Some(view) = changed_view(run, &change.name).await? {
                 refuse_returning(run.cx, "for a materialized view")?;
-                Box::pin(forget_rows(run, view, change)).await
+                apart(|| forget_rows(run, view, change)).await
             } else {
-                change_rows(run, change).await
+                apart(|| change_rows(run, change)).await
             }
         }
-        Statement::With(with) => Box::pin(run_with(run, with, execute_part)).await,
+        Statement::With(with) => apart(|| run_with(run, with, execute_part)).await,
         Statement::Truncate { names, restarts, cascade } => {
-            Box::pin(truncate(run, names, *restarts, *cascade)).await
+            apart(|| truncate(run, names, *restarts, *cascade)).await
         }
 
-        Statement::CreateTable(new) => create_table(run, new).await,
+        Statement::CreateTable(new) => apart(|| create_table(run, new)).await,
         Statement::AlterTable { name, if_exists, changes } => {
-            Box::pin(alter_table(run, name, *if_exists, changes)).await
+            apart(|| alter_table(run, name, *if_exists, changes)).await
         }
         Statement::CreateQuery { name, is_temporary, if_not_exists, replaces, columns, query } => {
             let has_room = match is_temporary {
@@ -154,71 +156,72 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
                 false => make_room(run, ObjectKind::View, name, *if_not_exists, *replaces).await?,
             };
             match has_room {
-                true => create_plain_view(run, name, *is_temporary, columns, query).await,
+                true => apart(|| create_plain_view(run, name, *is_temporary, columns, query)).await,
                 false => Ok(Answer::Unchanged),
             }
         }
         Statement::CreateSequence { name, if_not_exists, options } => {
-            Box::pin(create_sequence(run, name, *if_not_exists, options)).await
+            apart(|| create_sequence(run, name, *if_not_exists, options)).await
         }
         Statement::AlterSequence { name, if_exists, options } => {
-            Box::pin(alter_sequence(run, name, *if_exists, options)).await
+            apart(|| alter_sequence(run, name, *if_exists, options)).await
         }
         Statement::Drop { kind: ObjectKind::Table, names, if_exists, cascade }
         | Statement::DropSequence { names, if_exists, cascade } => {
             let are_sequences = matches!(statement, Statement::DropSequence { .. });
-            Box::pin(drop_tables(run, names, are_sequences, *if_exists, *cascade)).await
+            apart(|| drop_tables(run, names, are_sequences, *if_exists, *cascade)).await
         }
         Statement::Lock { names, keeps_rows, takes_turn } => {
-            Box::pin(lock_tables(run, names, *keeps_rows, *takes_turn)).await
+            apart(|| lock_tables(run, names, *keeps_rows, *takes_turn)).await
         }
         Statement::Drop { kind, names, if_exists, cascade } => {
-            drop_objects(run, *kind, names, *if_exists, *cascade).await
+            apart(|| drop_objects(run, *kind, names, *if_exists, *cascade)).await
         }
         Statement::CreateIndex { name, index, if_not_exists, query } => {
-            Box::pin(create_index(run, name, index, *if_not_exists, query)).await
+            apart(|| create_index(run, name, index, *if_not_exists, query)).await
         }
         Statement::DropIndex { names, if_exists, cascade } => {
-            Box::pin(drop_index(run, names, *if_exists, *cascade)).await
+            apart(|| drop_index(run, names, *if_exists, *cascade)).await
         }
         Statement::RenameIndex { name, if_exists, to } => {
-            Box::pin(rename_index(run, name, *if_exists, to)).await
+            apart(|| rename_index(run, name, *if_exists, to)).await
         }
         Statement::Comment { name, column, text } => {
-            Box::pin(comment(run, name, column.as_deref(), text.as_ref())).await
+            apart(|| comment(run, name, column.as_deref(), text.as_ref())).await
         }
         Statement::SetConstraints { names, are_deferred } => {
             run.txn.catalog().await?.deferrals.set(names, *are_deferred);
             Ok(Answer::Set)
         }
-        Statement::Analyze(tables) => analyze(run, tables).await,
+        Statement::KeepExtension => Ok(Answer::Set),
+        Statement::Analyze(tables) => apart(|| analyze(run, tables)).await,
 
-        Statement::CreateStream(new) => create_stream(run, new).await,
-        Statement::AlterStream { name, change } => Box::pin(alter_stream(run, name, change)).await,
+        Statement::CreateStream(new) => apart(|| create_stream(run, new)).await,
+        Statement::AlterStream { name, change } => apart(|| alter_stream(run, name, change)).await,
         Statement::DropStream { name, if_exists, cascade } => {
-            Box::pin(drop_stream(run, name, *if_exists, *cascade)).await
+            apart(|| drop_stream(run, name, *if_exists, *cascade)).await
         }
-        Statement::AcknowledgeStream(name) => Box::pin(acknowledge_stream(run, name)).await,
+        Statement::AcknowledgeStream(name) => apart(|| acknowledge_stream(run, name)).await,
 
-        Statement::CreateView(new) => create_view(run, new).await,
-        Statement::AlterView { name, change } => Box::pin(alter_view(run, name, change)).await,
+        Statement::CreateView(new) => apart(|| create_view(run, new)).await,
+        Statement::AlterView { name, change } => apart(|| alter_view(run, name, change)).await,
         Statement::DropView { name, if_exists, cascade } => {
-            Box::pin(drop_view(run, name, *if_exists, *cascade)).await
+            apart(|| drop_view(run, name, *if_exists, *cascade)).await
         }
-        Statement::AcknowledgeView(name) => Box::pin(acknowledge_view(run, name)).await,
+        Statement::AcknowledgeView(name) => apart(|| acknowledge_view(run, name)).await,
 
         Statement::CreateSnapshot { name, if_not_exists } => {
-            Box::pin(create_snapshot(run, name, *if_not_exists)).await
+            apart(|| create_snapshot(run, name, *if_not_exists)).await
         }
         Statement::DropSnapshot { name, if_exists } => {
-            Box::pin(drop_snapshot(run, name, *if_exists)).await
+            apart(|| drop_snapshot(run, name, *if_exists)).await
         }
 
-        Statement::Schema(change) => Box::pin(change_schemas(run, change)).await,
-        Statement::Role(change) => Box::pin(change_roles(run, change)).await,
-        Statement::Grant(grant) => Box::pin(change_grants(run, grant)).await,
+        Statement::Schema(change) => apart(|| change_schemas(run, change)).await,
+        Statement::Role(change) => apart(|| change_roles(run, change)).await,
+        Statement::Grant(grant) => apart(|| change_grants(run, grant)).await,
         Statement::Relocate { kind, name, if_exists, to } => {
-            Box::pin(relocate(run, *kind, name, *if_exists, to)).await
+            apart(|| relocate(run, *kind, name, *if_exists, to)).await
         }
 
         Statement::ShowTables
@@ -231,16 +234,22 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         {
             Err(partial)
         }
-        Statement::ShowGrants => Box::pin(show_grants(run)).await,
+        Statement::ShowGrants => apart(|| show_grants(run)).await,
         Statement::Show(name) => show_variables(run, *name),
-        Statement::ShowCreate(shown, name) => show_create(run, *shown, name).await,
-        Statement::ShowQueries => show_queries(run).await,
-        Statement::ShowSnapshots => show_snapshots(run).await,
-        Statement::ShowStreams => show_streams(run).await,
-        Statement::ShowTables => show_tables(run).await,
-        Statement::ShowViews => show_views(run, true).await,
-        Statement::ShowMaterializedViews => show_views(run, false).await,
+        Statement::ShowCreate(shown, name) => apart(|| show_create(run, *shown, name)).await,
+        Statement::ShowQueries => apart(|| show_queries(run)).await,
+        Statement::ShowSnapshots => apart(|| show_snapshots(run)).await,
+        Statement::ShowStreams => apart(|| show_streams(run)).await,
+        Statement::ShowTables => apart(|| show_tables(run)).await,
+        Statement::ShowViews => apart(|| show_views(run, true)).await,
+        Statement::ShowMaterializedViews => apart(|| show_views(run, false)).await,
     }
+}
+
+/// Makes a future on the heap. `Box::pin` would keep room for it in the frame of its caller, and statements nest.
+#[inline(never)]
+fn apart<F: Future>(make: impl FnOnce() -> F) -> Pin<Box<F>> {
+    Box::pin(make())
 }
 
 /// Runs a statement or a part of one, after the calls in it that have effects.

@@ -51,13 +51,12 @@ use cortado_types::{Choice, Language, Settings, SqlState, Type};
 use sqlparser::ast;
 use sqlparser::tokenizer::{Span, TokenWithSpan};
 
-pub use self::system_columns::names_rows;
-use crate::tokens::{make_cast, rounded_intervals};
+use crate::lineage::Casts;
+use crate::tokens::{make_cast, names_rows, rounded_intervals};
 
 use self::error::{Binding, coded, refuse, wrong};
 pub use self::findings::{FileTimes, Findings, Loss, Mention, Retyped};
-use self::scope::{Env, OpenQuery, Read, Rows};
-use self::system_columns::Scanned;
+use self::scope::{Env, OpenQuery, Read, Rows, Scanned};
 use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
 
@@ -149,6 +148,7 @@ struct Binder<'c> {
     scanned: Vec<Scanned>,
     /// Whether a text may name `ctid`.
     may_name_rows: bool,
+    casts: Casts,
     /// So many views enclose the query that is being bound.
     views_deep: usize,
     /// The key of what was just looked up in the catalog.
@@ -181,6 +181,7 @@ impl<'c> Binder<'c> {
             open: Vec::new(),
             scanned: Vec::new(),
             may_name_rows: false,
+            casts: Casts::new(),
             views_deep: 0,
             listed_key: None,
             plan,

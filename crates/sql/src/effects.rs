@@ -78,8 +78,8 @@ pub struct EffectCall {
 
 /// How often `nextval` is called.
 pub enum Reach {
-    /// Once.
-    Once,
+    /// Once, if the subquery that it may stand in names no column of another query.
+    Once(Option<Query>),
     /// For each row of a `SELECT`: a query for their number, and their `ORDER BY`.
     Rows(Query, String),
     /// It stands in an expression that is part of no query.
@@ -99,6 +99,7 @@ struct Select {
     is_outermost: bool,
     /// Whether it drops or repeats rows after it has computed them.
     is_reshaped: bool,
+    is_limited: bool,
     /// Whether its order may name an item, or is that of a union.
     has_foreign_order: bool,
     aliases: Vec<String>,
@@ -155,7 +156,12 @@ impl<'t> Effects<'t> {
         }
         all.end_select(level, text.len());
         all.calls.retain(|call| {
-            let is_alone = |at: usize| all.selects[at].is_outermost && !all.selects[at].is_reshaped;
+            let is_alone = |at: usize| {
+                matches!(
+                    all.selects[at],
+                    Select { is_outermost: true, is_reshaped: false, is_limited: false, .. }
+                )
+            };
             call.is_about_numbers()
                 || is_statement && call.is_item && call.select.is_some_and(is_alone)
         });
@@ -201,7 +207,9 @@ impl<'t> Effects<'t> {
                     own.has_from |= keyword == FROM;
                 }
                 ORDER => own.order = Some(bytes.start),
-                LIMIT | OFFSET | FETCH => own.is_reshaped |= own.has_from,
+                LIMIT | OFFSET | FETCH => {
+                    (own.is_limited, own.is_reshaped) = (true, own.is_reshaped || own.has_from)
+                }
                 DISTINCT => own.is_reshaped |= before == SELECT,
                 _ if own.order.is_some() => {
                     own.has_foreign_order |= matches!(token, Token::Number(..))
@@ -310,7 +318,10 @@ impl<'t> Effects<'t> {
             return Err(SqlError::new(message, None).coded(SqlState::UNSUPPORTED));
         }
         if !select.has_from {
-            return Ok(Reach::Once);
+            let alone = || {
+                format!("{} {}", self.part(0..call.with_end), self.part(select.start..select.end))
+            };
+            return Ok(Reach::Once((!select.is_outermost).then(|| Query::generated(alone()))));
         }
         let (with, rows) = (
             self.part(0..call.with_end),
@@ -326,6 +337,14 @@ impl<'t> Effects<'t> {
 }
 
 impl EffectCall {
+    /// Whether another call is the same, in the same query.
+    #[must_use]
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.literal.is_some()
+            && (self.effect, &self.literal, self.select)
+                == (other.effect, &other.literal, other.select)
+    }
+
     /// Whether it does no harm if it is performed in vain.
     const fn is_about_numbers(&self) -> bool {
         matches!(self.effect, Effect::NextValue | Effect::CurrentValue | Effect::LastValue)

@@ -29,7 +29,6 @@ mod values;
 mod variables;
 
 pub use self::binder::checks::{BoundCheck, bind_check};
-pub use self::binder::names_rows;
 pub use self::binder::parameters::{convert_values, values_of};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
@@ -60,5 +59,6 @@ pub use self::shape::shape;
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
 pub use self::statement::relation_named;
 pub use self::statement::{Statement, With, WithPart, parse};
+pub use self::tokens::names_rows;
 pub use self::values::{bytes_beside_rows, parameters_in};
 pub use self::variables::{Assigned, Lifetime, OWN_SCHEMA, Variables};

@@ -9,14 +9,27 @@ use cortado_types::Type;
 /// What a table says about a column.
 type Declaration = (Type, Option<Declared>);
 
+/// What the items of a query's lists say about their values. `None` if an item with that value is no cast, or another one.
+pub(crate) type Casts = BTreeMap<NodeId, Option<(Type, Declared)>>;
+
 pub(crate) fn declarations(plan: &Logical, relation: &Relation) -> BTreeMap<ColumnId, Declaration> {
-    let mut lineage = Lineage { plan, types: BTreeMap::new(), starts: BTreeMap::new() };
+    declarations_with(plan, relation, &Casts::new())
+}
+
+/// The same, if some values of the plan are known to be casts.
+pub(crate) fn declarations_with(
+    plan: &Logical,
+    relation: &Relation,
+    casts: &Casts,
+) -> BTreeMap<ColumnId, Declaration> {
+    let mut lineage = Lineage { plan, casts, types: BTreeMap::new(), starts: BTreeMap::new() };
     lineage.follow(relation);
     lineage.types
 }
 
 struct Lineage<'p> {
     plan: &'p Logical,
+    casts: &'p Casts,
     types: BTreeMap<ColumnId, Declaration>,
     /// The columns of each recursion's start.
     starts: BTreeMap<usize, &'p [ColumnId]>,
@@ -78,6 +91,9 @@ impl<'p> Lineage<'p> {
     fn of_node(&self, mut node: NodeId) -> Option<Declaration> {
         let scalars = &self.plan.scalars;
         loop {
+            if let Some(Some((ty, declared))) = self.casts.get(&node) {
+                return Some((*ty, Some(*declared)));
+            }
             node = match scalars.op(node) {
                 Op::Column(id) => return self.types.get(id).copied(),
                 Op::Call(Function::Relabel, operands) => operands[0],

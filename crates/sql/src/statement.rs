@@ -26,7 +26,6 @@ use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 use std::ops::Range;
 
-pub use self::names::relation_named;
 use crate::changes::{Change, CopyOptions, Discarded, Insert, NewTable, TableChange};
 use crate::constraints::NewIndex;
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
@@ -201,6 +200,8 @@ pub enum Statement {
     },
     /// `ANALYZE`, with such a query for each table.
     Analyze(Vec<Query>),
+    /// `CREATE EXTENSION IF NOT EXISTS plpgsql`, which does nothing in PostgreSQL either. Schemas of Rails begin with it.
+    KeepExtension,
     /// `BEGIN`.
     Begin {
         /// Whether the transaction refuses changes.
@@ -383,6 +384,17 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
         statements.filter_map(|tokens| script.statement(tokens).transpose()).collect()
     };
     fuel::run(Budget::NEW, parse).map_err(|stopped| SqlError::new(stopped.to_string(), None))?
+}
+
+/// The name that a text such as `billing."Prices"` stands for.
+///
+/// # Errors
+/// If it is no name.
+pub fn relation_named(text: &str) -> Result<String, SqlError> {
+    match parse(&format!("VACUUM {text}")).as_deref() {
+        Ok([Statement::Vacuum(Some(name))]) => Ok(name.clone()),
+        _ => Err(SqlError::new(format!("'{text}' is no name of a sequence"), None)),
+    }
 }
 
 /// A script, and where its lines begin.

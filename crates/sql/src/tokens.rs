@@ -37,6 +37,9 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             Token::Word(word) if matches!(word.keyword, Keyword::UPDATE | Keyword::SHARE) => {
                 drop_lock_strength(&mut joined)
             }
+            Token::Word(word) if word.keyword == Keyword::FROM && ends_with_side(&joined) => {
+                continue;
+            }
             Token::Period => drop_only(&mut joined),
             Token::Comma if repeat_lock(&mut joined) => continue,
             Token::RParen if take_qualified_operator(&mut joined) => continue,
@@ -193,6 +196,16 @@ fn drop_lock_strength(before: &mut Vec<TokenWithSpan>) {
     }
 }
 
+/// Whether the tokens end with `TRIM(BOTH` or its kin. The parser takes no `FROM` right behind that.
+fn ends_with_side(before: &[TokenWithSpan]) -> bool {
+    use Keyword::{BOTH, LEADING, TRAILING, TRIM};
+    let side =
+        [BOTH, LEADING, TRAILING].into_iter().find_map(|side| start_of_last(before, &[side]));
+    side.and_then(|side| before[..without_last_blanks(&before[..side])].split_last()).is_some_and(
+        |(open, rest)| open.token == Token::LParen && start_of_last(rest, &[TRIM]).is_some(),
+    )
+}
+
 /// Makes `FROM schema` of `FROM ONLY schema`. No table inherits from another one.
 fn drop_only(before: &mut Vec<TokenWithSpan>) {
     let name = without_last_blanks(before).saturating_sub(1);
@@ -251,4 +264,10 @@ fn in_base(digits: &str, base: u32) -> Result<Token, CompileError> {
     let number = u128::from_str_radix(&digits.replace('_', ""), base);
     let number = number.map_err(|_| format!("'{digits}' is no number of base {base}"))?;
     Ok(Token::Number(number.to_string(), false))
+}
+
+/// Whether a text may name rows by their `ctid`.
+#[must_use]
+pub fn names_rows(text: &str) -> bool {
+    text.as_bytes().windows(4).any(|word| word.eq_ignore_ascii_case(b"ctid"))
 }

@@ -20,6 +20,8 @@ const PIECE_BYTES: usize = 256 << 10;
 const PIECE_LEXEMES: usize = 4_000;
 /// Most lexemes and blanks of one piece.
 const TOKENS: usize = 128 << 10;
+/// Most bytes of a query around its list. Each piece repeats them.
+const AROUND_BYTES: usize = 8 << 10;
 const KEYWORD: &str = "VALUES ";
 /// What stands in the place of a list.
 const PLACEHOLDER: &str = "(0)";
@@ -33,6 +35,13 @@ pub(crate) struct Cut {
     pub(crate) lists: BTreeMap<(usize, usize), Vec<Query>>,
 }
 
+/// A long list.
+struct List {
+    pieces: Vec<Range<usize>>,
+    /// All of its query, if that is more than `VALUES`.
+    query: Option<Range<usize>>,
+}
+
 /// The words, literals and signs of a text, as their ranges.
 #[derive(Clone)]
 struct Lexemes<'t> {
@@ -42,7 +51,7 @@ struct Lexemes<'t> {
     tokens: usize,
 }
 
-impl Lexemes<'_> {
+impl<'t> Lexemes<'t> {
     /// The length of what begins here, and whether it is more than a blank or a comment.
     fn measure(&self) -> Option<(usize, bool)> {
         let rest = &self.text[self.at..];
@@ -90,8 +99,8 @@ impl Lexemes<'_> {
         Some(count)
     }
 
-    /// Goes behind `INSERT INTO name … VALUES`.
-    fn before_rows(&mut self) -> Option<()> {
+    /// The list of the `INSERT` that begins here, if its pieces can be inserted one after the other.
+    fn list(&mut self) -> Option<List> {
         (self.takes("insert") && self.takes("into")).then(|| self.next())?;
         if self.takes(".") {
             self.next();
@@ -102,10 +111,89 @@ impl Lexemes<'_> {
         if self.takes("(") {
             self.close()?;
         }
-        self.takes("values").then_some(())
+        let list = match self.takes("values") {
+            true => List { pieces: self.pieces()?, query: None },
+            false => self.numbered_list()?,
+        };
+        ["", ";", "on", "returning"].into_iter().any(|end| self.clone().takes(end)).then_some(list)
     }
 
-    /// The pieces of the list that begins here, if it is all of its query.
+    /// Takes these lexemes.
+    fn expect<const N: usize>(&mut self, words: [&str; N]) -> Option<()> {
+        words.into_iter().all(|word| self.takes(word)).then_some(())
+    }
+
+    /// The next lexeme, if it begins as a name or a number does.
+    fn word(&mut self) -> Option<&'t str> {
+        let word = &self.text[self.next()?];
+        word.starts_with(|first: char| first.is_alphanumeric() || first == '"').then_some(word)
+    }
+
+    /// Words between commas, and the parenthesis behind them.
+    fn words(&mut self) -> Option<Vec<&'t str>> {
+        let mut words = vec![self.word()?];
+        while self.takes(",") {
+            words.push(self.word()?);
+        }
+        self.takes(")").then_some(words)
+    }
+
+    /// How SQLAlchemy fixes the order of rows: `SELECT a::type, … FROM (VALUES (…, 0), (…, 1)) AS v (a, …, n) ORDER BY n`.
+    fn numbered_list(&mut self) -> Option<List> {
+        let start = self.takes("select").then(|| self.at - "select".len())?;
+        loop {
+            self.word()?;
+            if self.takes(":") {
+                self.type_name()?;
+            }
+            if !self.takes(",") {
+                break;
+            }
+        }
+        self.expect(["from", "(", "values"])?;
+        let is_numbered = self.clone().has_ascending_numbers();
+        let pieces = self.pieces()?;
+        self.expect([")", "as"])?;
+        self.word()?;
+        self.expect(["("])?;
+        let counter = self.words()?.pop()?;
+        self.expect(["order", "by", counter])?;
+        let is_short = self.at - start - whole(&pieces).len() <= AROUND_BYTES;
+        (is_numbered && is_short).then_some(List { pieces, query: Some(start..self.at) })
+    }
+
+    /// Goes behind the second colon of a cast, and its type.
+    fn type_name(&mut self) -> Option<()> {
+        self.expect([":"])?;
+        self.word()?;
+        let rest = ["with", "without", "time", "zone", "precision", "varying", "[", "]"];
+        loop {
+            if self.takes("(") {
+                self.words()?;
+            } else if !rest.into_iter().any(|word| self.takes(word)) {
+                return Some(());
+            }
+        }
+    }
+
+    /// Whether the last values of the rows that begin here are 0, 1, 2 and so on.
+    fn has_ascending_numbers(&mut self) -> bool {
+        for number in 0_usize.. {
+            let start = self.at;
+            if !self.takes("(") || self.close().is_none() {
+                return false;
+            }
+            if !self.text[start..self.at].ends_with(&format!(", {number})")) {
+                return false;
+            }
+            if !self.takes(",") {
+                break;
+            }
+        }
+        true
+    }
+
+    /// The pieces of the list that begins here.
     fn pieces(&mut self) -> Option<Vec<Range<usize>>> {
         let (mut pieces, mut lexemes, mut tokens) = (Vec::<Range<usize>>::new(), 0, 0);
         while pieces.is_empty() || self.takes(",") {
@@ -125,10 +213,7 @@ impl Lexemes<'_> {
                 }
             }
         }
-        ["", ";", "on", "returning"]
-            .into_iter()
-            .any(|end| self.clone().takes(end))
-            .then_some(pieces)
+        Some(pieces)
     }
 }
 
@@ -185,15 +270,11 @@ pub(crate) fn waits_for_locks(text: &str) -> bool {
     false
 }
 
-/// The pieces of each long list.
-fn long_lists(script: &str) -> Vec<Vec<Range<usize>>> {
+fn long_lists(script: &str) -> Vec<List> {
     let (mut lexemes, mut lists) = (Lexemes { text: script, at: 0, tokens: 0 }, Vec::new());
     loop {
-        let mut ahead = lexemes.clone();
-        let pieces = ahead.before_rows().and_then(|()| ahead.pieces());
-        lists.extend(
-            pieces.filter(|pieces| pieces.iter().map(Range::len).sum::<usize>() > SHORT_BYTES),
-        );
+        let is_long = |list: &List| list.pieces.iter().map(Range::len).sum::<usize>() > SHORT_BYTES;
+        lists.extend(lexemes.clone().list().filter(is_long));
         if !lexemes.any(|next| &script[next] == ";") {
             return lists;
         }
@@ -202,7 +283,7 @@ fn long_lists(script: &str) -> Vec<Vec<Range<usize>>> {
 
 /// The bytes of a script that are no rows of a long list. They decide how much memory its parsing takes.
 pub fn bytes_beside_rows(script: &str) -> usize {
-    script.len() - long_lists(script).iter().map(|pieces| whole(pieces).len()).sum::<usize>()
+    script.len() - long_lists(script).iter().map(|list| whole(&list.pieces).len()).sum::<usize>()
 }
 
 /// The place of a parameter such as `$1`.
@@ -233,7 +314,7 @@ pub(crate) fn cut(script: &str) -> Result<Cut, SqlError> {
         }
         place
     };
-    for pieces in long_lists(script) {
+    for List { pieces, query } in long_lists(script) {
         let list = whole(&pieces);
         let start = place_of(list.start);
         if list.len() > LIST_BYTES {
@@ -248,11 +329,13 @@ pub(crate) fn cut(script: &str) -> Result<Cut, SqlError> {
                 format!("a row of VALUES has at most {} MiB; load it from a file", ROW_BYTES >> 20);
             return Err(SqlError::new(message, Some(place_of(row.start))).coded(SqlState::LIMIT));
         }
+        let (before, behind) = query.map_or((KEYWORD, ""), |query| {
+            (&script[query.start..list.start], &script[list.end..query.end])
+        });
         let queries = Vec::from_iter(pieces.into_iter().map(|piece| {
             let at = place_of(piece.start);
-            let place =
-                Some(Place { column: at.column.saturating_sub(KEYWORD.len()).max(1), ..at });
-            Query { text: [KEYWORD, &script[piece]].concat(), place }
+            let place = Some(Place { column: at.column.saturating_sub(before.len()).max(1), ..at });
+            Query { text: [before, &script[piece], behind].concat(), place }
         }));
         cut.text.extend([&script[copied..list.start], &filler(start, place_of(list.end))]);
         copied = list.end;
@@ -274,6 +357,33 @@ fn filler(start: Place, end: Place) -> String {
         }
         lines => {
             format!("(0/*{}*/\n{})", "\n".repeat(lines - 1), blanks(end.column.saturating_sub(2)))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::cut;
+
+    #[test]
+    fn a_subquery_is_cut_only_if_its_pieces_give_its_rows_in_their_order() {
+        let pieces = |items: &str, step: usize, rest: &str| {
+            let rows = Vec::from_iter((0..2_000).map(|n| format!("('a', {})", n * step % 2_000)));
+            let rows = rows.join(", ");
+            let script =
+                format!("INSERT INTO t SELECT {items} FROM (VALUES {rows}) AS v(a, n) {rest}");
+            cut(&script).unwrap().lists.values().map(Vec::len).sum::<usize>()
+        };
+        assert_eq!(pieces("a::VARCHAR(3), a::TIMESTAMP WITH TIME ZONE, n", 1, "ORDER BY n"), 3);
+        for (items, step, rest) in [
+            ("a", 7, "ORDER BY n"),
+            ("a", 1, "ORDER BY a"),
+            ("a", 1, "ORDER BY n DESC"),
+            ("a", 1, "ORDER BY n LIMIT 5"),
+            ("DISTINCT a", 1, "ORDER BY n"),
+            ("a::text || lag(a) OVER ()", 1, "ORDER BY n"),
+        ] {
+            assert_eq!(pieces(items, step, rest), 0, "{items} {rest}");
         }
     }
 }

@@ -142,8 +142,22 @@ pub fn oid_and_name(mut bytes: &[u8]) -> (i128, &[u8]) {
     (take_number(&mut bytes).unwrap_or_default(), bytes)
 }
 
-/// A `regproc`; `-` is none. No relation lists routines, so the oid is a hash of the name.
+/// The rows in a block of a `ctid`.
+const BLOCK_ROWS: i128 = 65_535;
+
+/// The `ctid` of a row. Like a [`named_oid`], it compares as a number, which is the id of the row.
+pub fn row_place(id: i128) -> Vec<u8> {
+    named_oid(id, format!("({},{})", id / BLOCK_ROWS, id % BLOCK_ROWS + 1).as_bytes())
+}
+
+/// A `ctid`, or a `regproc`; `-` is none. No relation lists routines, so the oid is a hash of the name.
 pub(crate) fn routine(name: &str) -> Option<Vec<u8>> {
+    if let Some(place) = name.strip_prefix('(') {
+        let (block, offset) = place.strip_suffix(')')?.split_once(',')?;
+        let (block, offset) =
+            (block.parse::<u32>().ok()?, offset.parse::<u16>().ok()?.checked_sub(1)?);
+        return Some(row_place(i128::from(block) * BLOCK_ROWS + i128::from(offset)));
+    }
     let name = name.strip_prefix("pg_catalog.").unwrap_or(name).split('(').next()?;
     let hash =
         name.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));

@@ -42,7 +42,7 @@ impl Choice {
     pub const QUOTIENT_SCALE: u8 = 16;
 }
 
-/// What a text means. A view keeps the settings that it was made with.
+/// What a text means. A view keeps the settings that it was made with. Its serde form needs a format with names, such as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     pub dialect: Dialect,

@@ -84,6 +84,8 @@ pub struct Scenario {
     pub moments: f64,
     /// Up to so long, each writer may wait once between storing its parts and committing them.
     pub hesitation: Option<Duration>,
+    /// Whether writers that have streams also have tables with constraints.
+    pub constraints: bool,
     /// When clients begin.
     pub begin: Range<Duration>,
     /// Whether clients are as quick as the shipped one to ask another node. Otherwise they ask any node, also
@@ -202,6 +204,7 @@ impl Scenario {
             grants: false,
             moments: 0.0,
             hesitation: None,
+            constraints: false,
             begin: Duration::from_millis(50)..Duration::from_millis(1_500),
             quick: false,
             publishers: 0,

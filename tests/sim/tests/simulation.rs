@@ -168,7 +168,7 @@ fn copies_follow_new_zones_although_the_catalog_is_lost_during_the_change() {
 
 #[test]
 fn a_publisher_hears_that_its_clock_keeps_it_from_ending_a_generation() {
-    run(10_017_069, Scenario::of_seed(10_017_069));
+    run(10_017_069, Scenario { constraints: false, ..Scenario::of_seed(10_017_069) });
 }
 
 #[test]
@@ -188,13 +188,13 @@ fn a_session_remembers_an_upgrade_that_a_cut_off_member_has_missed() {
 
 #[test]
 fn a_stream_settles_after_an_end_under_the_number_of_a_sparse_batch() {
-    run(15_004_539, Scenario::of_seed(15_004_539));
+    run(15_004_539, Scenario { constraints: false, ..Scenario::of_seed(15_004_539) });
     run(15_005_245, Scenario::of_seed(15_005_245));
 }
 
 #[test]
 fn a_publisher_continues_its_newest_generation_although_a_cut_off_node_has_missed_it() {
-    run(15_008_814, Scenario::of_seed(15_008_814));
+    run(15_008_814, Scenario { constraints: false, ..Scenario::of_seed(15_008_814) });
 }
 
 #[test]
@@ -204,7 +204,12 @@ fn a_create_begins_again_if_another_one_gives_its_load_up() {
 
 #[test]
 fn a_backup_has_its_checkpoint_although_the_coordinator_has_just_begun() {
-    assert!(run(15_008_820, Scenario::of_seed(15_008_820)).changes.restores > 0);
+    assert!(
+        run(15_008_820, Scenario { constraints: false, ..Scenario::of_seed(15_008_820) })
+            .changes
+            .restores
+            > 0
+    );
 }
 
 #[test]
@@ -214,7 +219,7 @@ fn a_node_that_is_alone_with_another_copy_publishes_nothing() {
 
 #[test]
 fn the_catalog_gets_a_leader_although_only_a_removed_voter_knows_of_its_removal() {
-    run(17_002_188, Scenario::of_seed(17_002_188));
+    run(17_002_188, Scenario { constraints: false, ..Scenario::of_seed(17_002_188) });
 }
 
 #[test]
@@ -763,5 +768,5 @@ fn a_twin_is_replaced_after_its_stream_has_ended() {
 
 #[test]
 fn a_result_is_kept_although_the_clocks_of_two_nodes_give_it_different_ages() {
-    run(17_014_554, Scenario::of_seed(17_014_554));
+    run(17_014_554, Scenario { constraints: false, ..Scenario::of_seed(17_014_554) });
 }

@@ -167,7 +167,7 @@ mod tests {
         let completion = Completion { data: data.path().to_owned(), names };
         for (text, start, expected) in [
             ("sel", 0, &["seller", "select"][..]),
-            ("SELECT t.ne", 9, &["\"Net Amount\""]),
+            ("SELECT t.net", 9, &["\"Net Amount\""]),
             ("SELECT 1 QUAL", 9, &["QUALIFY"]),
             ("SELECT split", 7, &["split_part"]),
             ("FROM 'sal", 6, &["sales/", "salt.csv'"]),

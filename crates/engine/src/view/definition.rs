@@ -33,7 +33,8 @@ pub(super) struct Definition {
     /// The [bound plan](super::bound). From version 2 on, it follows the other fields.
     #[serde(skip)]
     pub(super) plan: Option<String>,
-    /// Those of the query. They follow the plan, unless they are the default ones.
+    /// Those of the query. The dialect and the zone follow the plan, unless they are the default ones. `true` follows
+    /// them if the dialect is revised.
     #[serde(skip)]
     pub(super) settings: Settings,
 }
@@ -52,9 +53,11 @@ pub(super) struct Frozen {
 impl Definition {
     /// `None` if the body is too long.
     pub(super) fn encode(&self) -> Option<Bytes> {
+        let Settings { dialect, zone, is_revised } = &self.settings;
         let body = match &self.plan {
             Some(plan) if self.settings.is_default() => frame::to_postcard(&(self, plan)),
-            Some(plan) => frame::to_postcard(&(self, plan, &self.settings)),
+            Some(plan) if *is_revised => frame::to_postcard(&(self, plan, dialect, zone, true)),
+            Some(plan) => frame::to_postcard(&(self, plan, dialect, zone)),
             None => frame::to_postcard(self),
         };
         (body.len() <= BODY_BYTES).then(|| {
@@ -76,6 +79,13 @@ impl Definition {
             let definition = match language {
                 Language::V1 => frame::from_postcard(&body),
                 Language::V2 => frame::from_postcard(&body)
+                    .or_else(|_| {
+                        frame::from_postcard(&body)
+                            .map(|(rest, plan, dialect, zone)| (rest, plan, dialect, zone, false))
+                    })
+                    .map(|(rest, plan, dialect, zone, is_revised)| {
+                        (rest, plan, Settings { dialect, zone, is_revised })
+                    })
                     .or_else(|_| {
                         frame::from_postcard(&body)
                             .map(|(rest, plan)| (rest, plan, Settings::default()))

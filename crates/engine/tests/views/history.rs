@@ -302,3 +302,16 @@ fn shelves_keep_their_bytes_and_older_nodes_get_none() {
     assert_eq!(Vec::from_iter(older.bench.states.into_values()), [[0, 1, 0, 0]]);
     assert_eq!(older.lineage, Lineage::default());
 }
+
+#[test]
+fn a_view_keeps_the_revision_of_its_dialect() {
+    let query = total("CASE WHEN count(*) > 0 THEN interval(0) '1.7 seconds' END::text AS n", "");
+    for (is_revised, expected) in [(false, "acme,00:00:01.7"), (true, "acme,00:00:02")] {
+        let settings = Settings { dialect: Dialect::Postgres, zone: None, is_revised };
+        let draft =
+            Draft::new(&Query::new(&query), &Catalog { settings: settings.clone(), ..catalog() });
+        let definition = draft.unwrap().define(Vec::<&[u8]>::new()).unwrap();
+        assert_eq!(*View::open(&definition).unwrap().settings(), settings);
+        assert_eq!(Retired::new(&query).replace_by(&definition), expected);
+    }
+}

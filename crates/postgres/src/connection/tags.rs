@@ -39,6 +39,7 @@ pub(super) fn with_rows(statement: &Statement, rows: u64) -> String {
         Statement::Truncate { .. } => "TRUNCATE TABLE",
         Statement::SetConstraints { .. } => "SET CONSTRAINTS",
         Statement::Analyze(_) => "ANALYZE",
+        Statement::KeepExtension => "CREATE EXTENSION",
         Statement::Vacuum(_) => "VACUUM",
         Statement::Begin { .. } => "BEGIN",
         Statement::Commit => "COMMIT",

@@ -15,6 +15,7 @@ use super::sequences::sequence_named;
 use super::tables::update::count_rows;
 use crate::names::target_table;
 use crate::runner::effects::Asked;
+use crate::work::work_of;
 use crate::{Run, StatementContext};
 
 /// The statement with the values of its calls; `None` if it has none. If it is only described, these are nulls.
@@ -23,24 +24,26 @@ pub(super) async fn perform(
     only_describes: bool,
 ) -> Result<Option<Statement>, Error> {
     let Some(written) = run.cx.statement() else { return Ok(None) };
-    let (mut statement, mut has_calls) = (written.clone(), false);
-    for at in 0..statement.texts_mut().len() {
-        let text = statement.texts_mut()[at].clone();
-        if !may_have_effects(&text) {
-            continue;
-        }
-        let is_statement = matches!(written, Statement::Query(_)) && run.cx.with.is_none();
-        let mut all =
-            Effects::of(&text, is_statement).map_err(|error| run.cx.script.mistake(&error))?;
-        has_calls |= !all.calls.is_empty();
-        if !only_describes && !all.calls.is_empty() {
+    let mut statement = written.clone();
+    let texts =
+        statement.texts_mut().into_iter().enumerate().filter(|(_, text)| may_have_effects(text));
+    let (places, texts): (Vec<_>, Vec<_>) = texts.map(|(at, text)| (at, text.clone())).unzip();
+    let is_statement = matches!(written, Statement::Query(_)) && run.cx.with.is_none();
+    let all: Result<Vec<_>, _> = texts.iter().map(|text| Effects::of(text, is_statement)).collect();
+    let all = all.map_err(|error| run.cx.script.mistake(&error))?;
+    if all.iter().all(|text| text.calls.is_empty()) {
+        return Ok(None);
+    }
+    check_constant(&all)?;
+    for (at, mut text) in places.into_iter().zip(all) {
+        if !only_describes {
             run.txn.check_alone()?;
             let cx = StatementContext { performed: Some(&statement), ..run.cx };
-            perform_all(&mut run.with(cx), &mut all).await?;
+            perform_all(&mut run.with(cx), &mut text).await?;
         }
-        *statement.texts_mut()[at] = all.text();
+        *statement.texts_mut()[at] = text.text();
     }
-    Ok(has_calls.then_some(statement))
+    Ok(Some(statement))
 }
 
 async fn perform_all(run: &mut Run<'_>, all: &mut Effects<'_>) -> Result<(), Error> {
@@ -62,6 +65,7 @@ async fn perform_all(run: &mut Run<'_>, all: &mut Effects<'_>) -> Result<(), Err
             (Effect::NextValue, [name]) => next_values(run, all, at, name).await?,
             (Effect::CurrentValue, [name]) => {
                 let sequence = sequence(run, name, NEXT | Privileges::SELECT).await?;
+                check_no_default(run, sequence).await?;
                 current_value(run, Asked::Current(sequence), Some(sequence)).await?
             }
             (Effect::LastValue, []) => {
@@ -160,15 +164,13 @@ async fn next_values(
             let message = "in UPDATE, 'nextval' stands in SET, without FROM or WITH; write the rows' numbers with INSERT … SELECT first";
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
-        (Reach::Once, _) => {
+        (Reach::Once(subquery), _) => {
+            check_uncorrelated(run, subquery).await?;
             let later = (at + 1..all.calls.len()).take_while(|at| {
                 all.calls[*at].effect == Effect::NextValue && all.calls[*at].literal.is_some()
             });
-            let is_alike = |at: &usize| {
-                all.calls[*at].literal == call.literal
-                    && matches!(all.reach(&all.calls[*at]), Ok(Reach::Once))
-            };
-            let later = BTreeMap::from_iter(later.filter(is_alike).zip(1..));
+            let later =
+                BTreeMap::from_iter(later.filter(|at| call.is_like(&all.calls[*at])).zip(1..));
             let (first, step) = advance(run, Asked::Next(sequence, 1 + later.len() as u64)).await?;
             for (at, place) in later {
                 all.calls[at].value =
@@ -178,6 +180,51 @@ async fn next_values(
         }
     };
     numbered(run, sequence, count, &window).await
+}
+
+async fn check_uncorrelated(run: &mut Run<'_>, subquery: Option<Query>) -> Result<(), Error> {
+    let Some(subquery) = subquery else { return Ok(()) };
+    run.aside().describe_work(&work_of(&subquery)).await.map(drop).map_err(|error| {
+        match error.code() {
+            SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE => {
+                let message = format!(
+                    "a subquery with 'nextval' can't name the columns of another query: {}",
+                    error.diagnostic().message
+                );
+                Error::coded(SqlState::UNSUPPORTED, message)
+            }
+            _ => error,
+        }
+    })
+}
+
+/// Fails if `currval` or `lastval` would differ between the rows of a statement.
+fn check_constant(all: &[Effects<'_>]) -> Result<(), Error> {
+    let calls = || all.iter().flat_map(|text| text.calls.iter().map(move |call| (text, call)));
+    if calls().any(|(_, call)| matches!(call.effect, Effect::CurrentValue | Effect::LastValue))
+        && calls().any(|(text, call)| {
+            call.effect == Effect::NextValue
+                && matches!(text.reach(call), Ok(Reach::Rows(..) | Reach::Outside))
+        })
+    {
+        let message =
+            "'currval' can't stand beside a 'nextval' for each row; take the numbers in a subquery";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    Ok(())
+}
+
+/// Fails if the defaults of the statement's rows take the numbers of a sequence, which they do after all calls.
+async fn check_no_default(run: &mut Run<'_>, sequence: JobId) -> Result<(), Error> {
+    let Some(Statement::Insert(insert)) = run.cx.statement() else { return Ok(()) };
+    let Some(table) = run.txn.resolve(&insert.name).await?.filter(|table| table.exists) else {
+        return Ok(());
+    };
+    if run.txn.extras(table.id).await?.identities.iter().any(|own| own.sequence == sequence) {
+        let message = "'currval' can't read the sequence of the table that gets the rows; select the number first";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    Ok(())
 }
 
 async fn current_value(

@@ -212,7 +212,9 @@ async fn replace(run: &mut Run<'_>, old: &Object, new: &Object) -> Result<(), Er
 
 /// Tells some copies, and the tables that they are linked with, the new ids.
 async fn relink(run: &mut Run<'_>, ids: &BTreeMap<JobId, JobId>) -> Result<(), Error> {
-    let mut linked = BTreeSet::new();
+    let (mut linked, suspects) =
+        (BTreeSet::new(), &mut run.txn.catalog().await?.deferrals.suspects);
+    *suspects = suspects.iter().map(|id| *ids.get(id).unwrap_or(id)).collect();
     for new in ids.values() {
         linked.extend(
             run.txn

@@ -8,6 +8,7 @@ mod identity;
 pub(super) mod insert;
 pub(crate) mod integrity;
 pub(crate) mod job_rows;
+mod replacing;
 pub(crate) mod resume;
 pub(crate) mod returning;
 pub(super) mod update;

@@ -1,7 +1,8 @@
 //! The relations that list schemas and roles.
 
-use cortado_engine::sql::Privileges;
+use cortado_engine::sql::{EVERYONE, Privileges};
 
+use super::holders::Holders;
 use super::inventory::Inventory;
 use super::oids::{DATABASE, SYSTEM};
 use super::sheet::Sheet;
@@ -11,7 +12,12 @@ const PASSWORD: &str = "********";
 
 pub(super) fn pg_namespace(all: &Inventory, sheet: &mut Sheet) {
     for schema in all.schemas() {
-        let holders = all.viewer.schema_holders.get(schema.name());
+        // Without this, a dump would take `public` from everybody.
+        let open = (schema.name() == "public").then(|| Holders {
+            grants: [(EVERYONE.to_owned(), Privileges::USAGE)].into(),
+            ..Holders::default()
+        });
+        let holders = all.viewer.schema_holders.get(schema.name()).or(open.as_ref());
         sheet
             .row()
             .set("oid", schema.oid())

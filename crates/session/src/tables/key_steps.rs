@@ -2,8 +2,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Constraints, LOAD_COLUMN, Origin, Query, ROW_COLUMN, StoredColumn, StoredTable,
-    key_of, quoted,
+    Assignment, Constraints, Declared, LOAD_COLUMN, Origin, Query, ROW_COLUMN, StoredColumn,
+    StoredTable, key_of, quoted,
 };
 use cortado_protocol::catalog::Content;
 use cortado_protocol::part::Part;
@@ -108,7 +108,13 @@ impl Table {
         for column in &mut table.columns {
             column.constraints =
                 Constraints { key: column.constraints.key, ..Constraints::default() };
-            column.declared.take_if(|declared| declared.length().is_some());
+            // A key that does not fit is missing, and no key is rounded to fit.
+            if let Some(
+                declared @ (Declared::Length(_) | Declared::Padded(_) | Declared::Digits(_)),
+            ) = &mut column.declared
+            {
+                *declared = Declared::Type;
+            }
         }
         table
     }

@@ -366,7 +366,56 @@ pub(crate) fn definition_of<T: serde::de::DeserializeOwned>(object: &Object) -> 
 
 #[cfg(test)]
 mod tests {
+    use cortado_engine::Type;
+    use cortado_engine::sql::{Generated, IndexKind, Numbering, ReferenceRules, ReferentialAction};
+    use golden::{Format, Golden};
+
     use super::*;
+    use crate::tables::extras::{ForeignKey, Identity, Index};
+
+    #[test]
+    fn constraints_keep_their_bytes() {
+        let (id, rules) = (
+            JobId::v7(1, 2),
+            ReferenceRules { on_delete: ReferentialAction::SetNull, ..Default::default() },
+        );
+        let (kind, items) = (IndexKind::Constraint, vec![(Some(0), " DESC".to_owned())]);
+        let extras = Extras {
+            key_name: Some("key".into()),
+            indexes: vec![Index {
+                name: "i".into(),
+                kind,
+                method: None,
+                items,
+                clauses: String::new(),
+                companion: Some(id),
+            }],
+            foreign_keys: vec![ForeignKey {
+                name: "f".into(),
+                columns: vec![0],
+                table: id,
+                referenced: vec![1],
+                rules,
+            }],
+            referrers: [id].into(),
+            identities: vec![Identity { column: 0, generated: Generated::ByDefault, sequence: id }],
+            owned: vec![(0, id)],
+            numbering: Some(Numbering { start: 1, increment: 2, bounds: [0, 9] }),
+            comments: [(0, "why".into())].into(),
+        };
+        let column = |declared| StoredColumn {
+            declared: Some(declared),
+            ..StoredColumn::new("c", Type::Text)
+        };
+        let columns =
+            [Declared::Padded(4), Declared::Varying, Declared::Length(u32::MAX)].map(column).into();
+        let table = Table { columns, extras, ..Table::default() };
+        let read = Table::of(&table.object(), &[]).unwrap();
+        assert_eq!((&read.columns, &read.extras), (&table.columns, &table.extras));
+        let mut golden = Golden::new(Format::Payloads, "constraints");
+        golden.text("all", table.object().content.unwrap().definition);
+        golden.check();
+    }
 
     /// Release 0.2.0 reads nothing but a plain [`Definition`].
     #[test]

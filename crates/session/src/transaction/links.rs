@@ -36,12 +36,12 @@ impl Transaction {
         self.completed(table).await.map(extras_of)
     }
 
-    /// Whether others see the table as this transaction has it, apart from later commits.
+    /// Whether other sessions share the rows of a table, or the position of a sequence, as this transaction has them.
     pub(crate) async fn is_committed(&mut self, table: JobId) -> Result<bool, Error> {
         let (has_cluster, catalog) = (self.port().is_some(), self.catalog().await?);
         Ok(has_cluster
             && catalog.temporary.get(table).is_none()
-            && catalog.changed().all(|own| own.id != table))
+            && catalog.written_keys().get(&table) != Some(&Keys::All))
     }
 
     /// The tables that are wanted, with their extras. It does not depend on them.

@@ -69,17 +69,13 @@ async fn an_idempotency_key_refuses_what_it_could_not_repeat() {
 }
 
 #[test]
-fn an_index_is_checked_and_not_made() {
+fn a_plain_index_is_checked_and_listed() {
     let (bench, table) = (Bench::with(&[]), "CREATE TABLE t (index bigint, s text)");
     let all = "CREATE INDEX ix ON t (index); CREATE INDEX ON public.t USING btree (lower(s) DESC) WHERE index > 0;
         DROP INDEX IF EXISTS ix; ANALYZE; ANALYZE t (s); VACUUM ANALYZE t";
-    bench.expect(
-        &format!("{table}; {all}; SELECT count(*) FROM pg_index"),
-        "0",
-        Some("nothing was made"),
-    );
+    bench.expect(&format!("{table}; {all}; SELECT count(*) FROM pg_index"), "1", None);
     for (sql, code) in [
-        ("CREATE UNIQUE INDEX ON t (s)", SqlState::UNSUPPORTED),
+        ("CREATE UNIQUE INDEX ON t (lower(s))", SqlState::UNSUPPORTED),
         ("CREATE INDEX ON t (other)", SqlState::UNDEFINED_COLUMN),
         ("ANALYZE other", SqlState::UNDEFINED_TABLE),
         ("DROP INDEX ix", SqlState::UNDEFINED_OBJECT),

@@ -1,7 +1,7 @@
 //! Binds aggregates, over groups or over windows. `DISTINCT` numbers the rows with a window function first, so it
 //! spills like a sort. A view never has all rows at once, and selects the values from a histogram instead.
 
-pub(super) mod lists;
+mod lists;
 mod summaries;
 
 use cortado_expr::{

@@ -13,12 +13,11 @@ use sqlparser::ast::{
 };
 
 use super::Binder;
-use super::aggregate::lists::Collected;
 use super::error::{Binding, code_of, mismatch, unsupported, wrong};
 use super::expanding::Sets;
 use super::grouping::{Grouping, Joined};
 use super::scope::{Env, Read, Scope, matching};
-use super::windowing::Windows;
+use super::windowing::{Collected, Windows};
 use crate::catalog::DATABASE;
 use crate::{Place, SqlError, Unprepared};
 

@@ -1,6 +1,6 @@
 //! Binds the list of a `SELECT`, and finds the items that other clauses name.
 
-use cortado_expr::{NodeId, fuel};
+use cortado_expr::{Declared, NodeId, fuel};
 use cortado_types::Choice;
 use sqlparser::ast::{
     ExcludeSelectItem, Expr, Ident, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind,
@@ -45,9 +45,25 @@ impl<'b> Block<'b, '_> {
             _ => expr.to_string(),
         };
         fuel::spend(name.len());
+        self.note_cast(expr, node);
         let has_nulls =
             self.binder.reads[reads..].iter().any(|read| self.binder.nulls.contains(&read.column));
         Ok(Item { name, has_nulls, expr: Some(expr), node, joins, has_calls: self.calls > calls })
+    }
+
+    /// A table that is made of the query gets the digits or the length of a cast.
+    fn note_cast(&mut self, expr: &Expr, node: NodeId) {
+        if !self.binder.has(Choice::Revised) {
+            return;
+        }
+        let own = match expr {
+            Expr::Cast { data_type, kind: _, expr: _, format: _ } => {
+                Declared::under(data_type, &self.binder.plan.scalars.program.remarks.settings)
+            }
+            _ => None,
+        };
+        let noted = self.binder.casts.entry(node).or_insert(own);
+        *noted = own.filter(|_| *noted == own);
     }
 
     /// The name of a column as its table spells it.

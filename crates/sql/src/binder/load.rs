@@ -14,7 +14,7 @@ use super::error::{Binding, coded, mismatch, refuse, unknown, wrong};
 use super::expression::Block;
 use super::scope::{Column, Env, Rows, Scope, matching};
 use crate::Target;
-use crate::lineage::declarations;
+use crate::lineage::declarations_with;
 use crate::syntax;
 
 impl Binder<'_> {
@@ -26,7 +26,9 @@ impl Binder<'_> {
             self.inserted = given.iter().copied().cloned().collect();
         }
         let rows = self.query(query, &Env::Root)?;
-        let sources = self.has(Choice::Columns).then(|| declarations(&self.plan, &rows.relation));
+        let sources = self
+            .has(Choice::Columns)
+            .then(|| declarations_with(&self.plan, &rows.relation, &self.casts));
         let new = |Column { name, id, .. }: &Column| {
             let ty = self.plan.scalars.column_type(*id);
             let copied = sources
@@ -218,6 +220,9 @@ impl Binder<'_> {
 
 /// What a cast in the list of a query says about its column.
 fn declared(query: &Query, name: &str, ty: Type, settings: &Settings) -> Option<Declared> {
+    if let (SetExpr::Query(inner), true) = (&*query.body, settings.has(Choice::Revised)) {
+        return declared(inner, name, ty, settings);
+    }
     let mut items = query.body.as_select().into_iter().flat_map(|select| &select.projection);
     let cast = items.find_map(|item| match item {
         SelectItem::ExprWithAlias {

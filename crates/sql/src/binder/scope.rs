@@ -260,3 +260,13 @@ impl<'e> Env<'e> {
         }
     }
 }
+
+/// One use of a stored table.
+pub(super) struct Scanned {
+    /// Its first column, by which scopes know it.
+    pub(super) first: Option<ColumnId>,
+    /// Its place in the plan.
+    pub(super) table: usize,
+    /// The column with the ids of its rows, if that is read.
+    pub(super) row: Option<ColumnId>,
+}

@@ -11,8 +11,7 @@ use sqlparser::ast::Ident;
 
 use super::Binder;
 use super::error::{Binding, coded, refuse};
-use super::scope::{Column, Entry, Env, Rows, Scope};
-use super::system_columns::Scanned;
+use super::scope::{Column, Entry, Env, Rows, Scanned, Scope};
 use crate::catalog::NamedQuery;
 use crate::error::{Place, SqlError, Unprepared};
 use crate::syntax;

@@ -26,6 +26,16 @@ impl Over {
         Self { partition: Vec::new(), order: Vec::new(), frame: Frame::WHOLE };
 }
 
+/// The rows whose values an aggregate collects.
+#[derive(Clone, PartialEq)]
+pub(super) struct Collected {
+    /// With nodes in the places of columns.
+    pub(super) order: Vec<SortKey>,
+    pub(super) filter: Option<NodeId>,
+    pub(super) is_distinct: bool,
+    pub(super) over: Option<Over>,
+}
+
 /// A call that has nodes in the places of the columns that it reads.
 struct Pending {
     column: ColumnId,

@@ -7,7 +7,6 @@ use super::{NAME_BYTES, Problem, Reader, Statement, WithPart};
 use crate::catalog::{DATABASE, TEMPORARY, key_prefix};
 use crate::changes::{Change, Insert, NewTable};
 use crate::definitions::{NewStream, NewView};
-use crate::error::SqlError;
 use crate::grants::{Grant, Granted};
 use crate::syntax;
 
@@ -72,17 +71,6 @@ impl Statement {
                 .collect(),
             _ => Vec::new(),
         }
-    }
-}
-
-/// The name that a text such as `billing."Prices"` stands for.
-///
-/// # Errors
-/// If it is no name.
-pub fn relation_named(text: &str) -> Result<String, SqlError> {
-    match super::parse(&format!("VACUUM {text}")).as_deref() {
-        Ok([Statement::Vacuum(Some(name))]) => Ok(name.clone()),
-        _ => Err(SqlError::new(format!("'{text}' is no name of a sequence"), None)),
     }
 }
 

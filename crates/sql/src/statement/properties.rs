@@ -95,6 +95,7 @@ impl Statement {
                     | Self::Discard(_)
                     | Self::DiscardTemporary
                     | Self::Analyze(_)
+                    | Self::KeepExtension
                     | Self::Lock { .. }
                     | Self::SetConstraints { .. }
                     | Self::Savepoint(_)

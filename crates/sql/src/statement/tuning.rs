@@ -43,6 +43,14 @@ impl Reader<'_> {
             Statement::RenameIndex { name, if_exists, to: self.folded_name()? }
         } else if self.takes(&[COMMENT, ON]) {
             self.comment()?
+        } else if self.takes_words("create extension if not exists") {
+            let at = self.here();
+            if self.folded_name()? != "plpgsql" {
+                return Err(Problem::Unsupported("extensions are not supported".to_owned(), at));
+            }
+            self.takes(&[WITH]);
+            self.takes_words("schema pg_catalog");
+            Statement::KeepExtension
         } else if self.takes(&[ANALYZE]) {
             self.takes(&[VERBOSE]);
             let has_tables = self.parser.peek_token_ref().token != Token::EOF;

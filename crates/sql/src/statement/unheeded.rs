@@ -164,7 +164,7 @@ mod tests {
         };
         for (stored, plain) in [
             ("(WITH gone AS (DELETE FROM t) SELECT 1)", "SELECT 1"),
-            ("SELECT interval(0) '1.7 seconds' AS i", "SELECT interval '1.7 seconds' AS i"),
+            ("SELECT interval(0) E'1.7 seconds' AS i", "SELECT interval '1.7 seconds' AS i"),
             ("SELECT make_interval(1 LIMIT 0) AS i", "SELECT make_interval(1) AS i"),
             ("SELECT DISTINCT ON () 1", "SELECT 1"),
         ] {

@@ -31,6 +31,10 @@ impl Reader<'_> {
         let (is_recursive, items) = (self.takes(&[RECURSIVE]), self.several(Self::item)?);
         let only_reads = items.iter().all(|item| item.change.is_none());
         if only_reads && self.takes_words("merge into") {
+            if items.iter().any(|item| self.has_word(0, &item.name)) {
+                let message = "a WITH query has the name of the table; give it another one";
+                return Err(Problem::Unsupported(message.to_owned(), self.here()));
+            }
             return self.merge(clause_of(&items, is_recursive)).map(Some);
         }
         let main = match self.change_of_rows()? {

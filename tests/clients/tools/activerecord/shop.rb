@@ -6,6 +6,7 @@ ActiveRecord::Migration.verbose = false
 
 class Shop < ActiveRecord::Migration[6.1]
   def change
+    enable_extension "plpgsql" unless reverting?
     create_table :customers, comment: "who pays" do |t|
       t.string :email, null: false, index: { unique: true }
       t.timestamps

@@ -53,6 +53,11 @@ with orm.Session(engine) as session:
     session.delete(session.scalars(sa.select(Customer).filter_by(email="b").with_for_update()).one())
     session.commit()
     print(session.scalar(sa.select(sa.func.count(Order.id))))
+    many = [Order(customer=1, total=n * 7 % 1000) for n in range(2500)]
+    session.add_all(many)
+    session.flush()
+    stored = dict(session.execute(sa.select(Order.id, Order.total).where(Order.id >= many[0].id)).all())
+    print(stored == {order.id: n * 7 % 1000 for n, order in enumerate(many)})
 Base.metadata.drop_all(engine)
 Base.metadata.create_all(engine)
 print(sorted(sa.inspect(engine).get_table_names()))

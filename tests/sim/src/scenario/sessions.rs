@@ -55,6 +55,7 @@ impl Scenario {
         let metering = Some(Metering { retires, transactions });
         Self {
             metering,
+            constraints: seed.is_multiple_of(3),
             moments: moments(seed),
             bad_calls: rng.random_bool(0.6),
             // Its views then take many pages, so their hosts scan them.

@@ -113,6 +113,8 @@ pub(super) static ENTRIES: &[Entry] = &[
         ))
     })
     .internal(),
+    rowwise("row_place", &[INT], Of(Type::NamedOid), |r| value(postgres::row_place(r.number(0))))
+        .internal(),
     rowwise("vector_place", &[INT], INT, |r| value(r.narrow(0).saturating_add(1))).internal(),
     rowwise("name_item", &[TEXT, INT], TEXT, |r| {
         or_null(

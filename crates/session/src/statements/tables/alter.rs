@@ -132,6 +132,7 @@ async fn apply_change(
         TableChange::Drop { column, cascade, .. } => {
             let at = table.place(column)?;
             drop_of_column(run, table, at, *cascade).await?;
+            drop_sequences_of(run, table, at, *cascade).await?;
             drop_column(run.cx, table, at)?;
         }
         TableChange::RenameColumn { column, to, is_quoted } => {

@@ -7,7 +7,6 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
-use super::identity::drop_sequences_of;
 use super::integrity::{check_all_rows, keyed_by, update_index};
 use crate::names::undefined;
 use crate::statements::plain_views::may_see;
@@ -313,7 +312,6 @@ pub(super) async fn drop_of_column(
     gone.extend(drop_foreign_keys(run, table, |key| key.columns.contains(&at)).await?);
     gone.iter().for_each(|own| run.cx.note(&format!("'{own}' is dropped with the column")));
     table.extras.comments.remove(&(at as u16 + 1));
-    drop_sequences_of(run, table, at, cascade).await?;
     release_keys(run, table, &format!("the column '{name}'"), cascade).await
 }
 

@@ -17,8 +17,8 @@ use crate::tables::Table;
 use crate::tables::extras::Identity;
 use crate::transaction::links::Dropped;
 
-/// What a staged row has in the place of a number that it is to get.
-const WANTED: i64 = i64::MIN + 1;
+/// What a staged row has in the place of a number that it is to get. It is far from all values that programs choose.
+const WANTED: i64 = -0x6d3a_91c7_5be2_f409;
 /// The name by which the numbers know the staged rows.
 pub(super) const STAGED: &str = "\0staged";
 

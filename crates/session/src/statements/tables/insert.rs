@@ -17,8 +17,8 @@ use super::conflicts::{arbiters, free_rows};
 use super::constraints::name_key;
 use super::identity::{STAGED, numbers_for, unnumbered};
 use super::integrity::follow_changes;
+use super::replacing::{Replaced, check_keys, replace_rows, store_table};
 use super::returning::returned_rows;
-use super::update::{Replaced, check_keys, replace_rows, store_table};
 use crate::context::{Rest, StatementContext};
 use crate::job::{Job, Purpose};
 use crate::listener::Warnings;
@@ -28,6 +28,7 @@ use crate::names::{
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
+use crate::statements::apart;
 use crate::statements::checks::add_checks;
 use crate::statements::plain_views::check_views;
 use crate::tables::delta::Delta;
@@ -77,7 +78,7 @@ pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<An
     let (id, answer) = (table.id, create_with(run, table, constraints, &new).await?);
     if !later.is_empty() {
         let mut table = run.txn.table(id, &Keys::NONE).await?;
-        Box::pin(apply_changes(run, &mut table, later)).await?;
+        apart(|| apply_changes(run, &mut table, later)).await?;
     }
     Ok(answer)
 }
@@ -149,21 +150,18 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     if is_by_index || keeps_order || !table.extras.identities.is_empty() {
         let is_loose = is_by_index || keeps_order;
         let mut target = if is_loose { table.in_order() } else { table.clone() };
-        let rows = stage_numbered(run, &mut target, insert, (given, queries), duplicates);
-        let mut new = Box::pin(rows).await?;
+        let mut new =
+            apart(|| stage_numbered(run, &mut target, insert, (given, queries), duplicates))
+                .await?;
         table.widen(&new.columns)?;
         run.describe_own_load(&table, &new);
         let all_keys = keys.iter().cloned().chain((!primary.is_empty()).then_some(primary));
         let order = keeps_order.then(|| WrittenOrder { rows: new.rows, keys: all_keys.collect() });
         let answer = match conflict.filter(|_| is_by_index) {
             Some(conflict) => {
-                Box::pin(add_by_index(
-                    run,
-                    &mut table,
-                    (&new, order),
-                    &insert.alias,
-                    (conflict, &keys),
-                ))
+                apart(|| {
+                    add_by_index(run, &mut table, (&new, order), &insert.alias, (conflict, &keys))
+                })
                 .await?
             }
             None => {
@@ -171,7 +169,7 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
                     let step = table.filled_from(&target.with_only(new.rows), STAGED, &[]);
                     new = run.aside().write(&mut table, step.with(duplicates)).await?;
                 }
-                add_rows(run, &mut table, (&new, order), &insert.alias, conflict).await?
+                apart(|| add_rows(run, &mut table, (&new, order), &insert.alias, conflict)).await?
             }
         };
         return Ok(detached_or(run, answer));
@@ -181,7 +179,7 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     let staging = StatementContext { rest: Some(&rest), ..run.cx };
     let new = stage_rows(&mut run.with(staging), &mut table, given, queries, duplicates).await?;
     run.describe_own_load(&table, &new);
-    let answer = add_rows(run, &mut table, (&new, None), &insert.alias, conflict).await?;
+    let answer = apart(|| add_rows(run, &mut table, (&new, None), &insert.alias, conflict)).await?;
     Ok(detached_or(run, answer))
 }
 
@@ -312,7 +310,7 @@ async fn append_rows(
     if table.extras.are_binding() {
         let new = (inserted.rows.rows > 0).then(|| Delta::inserted(table, inserted.rows));
         let deltas = replaced.and_then(|replaced| replaced.delta).into_iter().chain(new).collect();
-        Box::pin(follow_changes(run, table.id, deltas)).await?;
+        apart(|| follow_changes(run, table.id, deltas)).await?;
     }
     let (table, rows) = (table.name.clone(), inserted.rows.rows + updated.rows);
     Ok(returned.unwrap_or(Answer::Inserted { table, rows }))

@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    Assignment, Change, Duplicates, Query, ReferentialAction, SqlState, StoredTable, key_of, quoted,
+    Assignment, Change, Duplicates, Query, ReferentialAction, SqlState, Statement, StoredTable,
+    key_of, quoted,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
 use cortado_sdk::Error;
 
-use super::update::{replace_rows, store_table};
+use super::replacing::{replace_rows, store_table};
 use crate::tables::delta::{Changed, DELTA, Delta, Side};
 use crate::tables::extras::{ForeignKey, Index, are_same_columns, column_list};
 use crate::tables::{Step, Table};
@@ -29,20 +30,47 @@ pub(super) async fn follow_changes(
     table: JobId,
     deltas: Vec<Delta>,
 ) -> Result<(), Error> {
-    let (is_part, cx) = (run.cx.with.is_some(), StatementContext { with: None, ..run.cx.aside() });
-    let (run, mut done) = (&mut run.with(cx), Vec::new());
-    let mut open = VecDeque::from_iter(deltas.into_iter().map(|delta| (table, delta)));
+    for delta in &deltas {
+        update_indexes(run, table, delta).await?;
+    }
+    let deltas = Vec::from_iter(deltas.into_iter().map(|delta| (table, delta)));
+    if run.cx.with.is_none() {
+        return follow_references(run, deltas).await;
+    }
+    // No part of a statement sees what the foreign keys make of another one.
+    run.runner.postponed.extend(deltas);
+    Ok(())
+}
+
+/// Checks the foreign keys at the end of a statement, and first carries out the actions that its parts have called for.
+pub(crate) async fn end_statement(run: &mut Run<'_>) -> Result<(), Error> {
+    let postponed = std::mem::take(&mut run.runner.postponed);
+    follow_references(run, postponed).await?;
+    check_suspects(run, run.cx.is_in_block).await
+}
+
+async fn update_indexes(run: &mut Run<'_>, table: JobId, delta: &Delta) -> Result<(), Error> {
+    let run = &mut run.with(StatementContext { with: None, ..run.cx.aside() });
+    let table = run.txn.table(table, &Keys::NONE).await?;
+    for index in table.extras.uniques() {
+        update_index(run, &table, index, delta).await?;
+    }
+    Ok(())
+}
+
+async fn follow_references(run: &mut Run<'_>, deltas: Vec<(JobId, Delta)>) -> Result<(), Error> {
+    let (run, mut open, mut done) = (&mut run.aside(), VecDeque::from(deltas), Vec::new());
     while let Some((id, delta)) = open.pop_front() {
         let table = run.txn.table(id, &Keys::NONE).await?;
-        for (index, companion) in table.extras.uniques() {
-            update_index(run, &table, (index, companion), &delta).await?;
-        }
         for (child, key) in lost_keys(run, &table, &delta).await? {
-            open.extend(act(run, &table, (child, &key), &delta).await?.map(|delta| (child, delta)));
+            if let Some(more) = act(run, &table, (child, &key), &delta).await? {
+                update_indexes(run, child, &more).await?;
+                open.push_back((child, more));
+            }
         }
         done.push((table, delta));
     }
-    let may_heal = is_part || done.len() > 1;
+    let may_heal = done.len() > 1 || matches!(run.cx.statement(), Some(Statement::With(_)));
     for (table, delta) in &done {
         for key in
             table.extras.foreign_keys.iter().filter(|key| delta.changes(Side::New, &key.columns))

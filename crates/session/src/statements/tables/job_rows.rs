@@ -8,7 +8,7 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, requests};
 
 use super::integrity::{check_suspects, follow_changes};
-use super::update::{replace_rows, store_table};
+use super::replacing::{replace_rows, store_table};
 use crate::statements::dependents::drop_readers;
 use crate::statements::plain_views::check_views;
 use crate::tables::Table;

@@ -8,7 +8,7 @@ use crate::binder::call::Call;
 use crate::binder::error::{Binding, coded, refuse, wrong};
 use crate::binder::expression::Block;
 use crate::binder::query::keys_of;
-use crate::binder::windowing::Over;
+use crate::binder::windowing::{Collected, Over};
 
 /// What is made of the values.
 #[derive(Clone, Copy)]
@@ -17,16 +17,6 @@ pub(in crate::binder) enum List {
     Text,
     Json,
     Object,
-}
-
-/// The rows whose values are collected.
-#[derive(Clone, PartialEq)]
-pub(in crate::binder) struct Collected {
-    /// With nodes in the places of columns.
-    order: Vec<SortKey>,
-    filter: Option<NodeId>,
-    is_distinct: bool,
-    over: Option<Over>,
 }
 
 impl Block<'_, '_> {

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, Row};
-use super::constraints::{self, LINKED};
 use super::events::{self, CUSTOMERS, Events, KEPT, OnEvents, STREAMS};
-use super::tables::{Action, CREDITS, Tables};
+use super::tables::{ACCOUNTS, Action, CREDITS, LINKED, NOTES, ORDERS, OnTaken, Rows, Tables};
 
 #[derive(Clone, Debug)]
 pub(super) enum Statement {
@@ -94,7 +93,7 @@ impl Database {
     fn apply(&mut self, statement: &Statement, kept_from: i64) -> Answer {
         match statement {
             Statement::Table(table, action) if LINKED.contains(table) => {
-                constraints::apply(action, table, &mut self.tables)
+                apply_linked(action, table, &mut self.tables)
             }
             Statement::Table(table, action) => action.apply(table, &mut self.tables),
             Statement::Stream(stream, action) => {
@@ -112,5 +111,37 @@ impl Database {
             }
             Statement::Savepoint | Statement::RollbackToSavepoint => Answer::Changed(0),
         }
+    }
+}
+
+/// Like [`Action::apply`], for one of the tables with constraints.
+fn apply_linked(action: &Action, table: &'static str, tables: &mut Tables) -> Answer {
+    let column = |tables: &Tables, table, is_key: bool| {
+        let rows = tables.get(table).into_iter().flat_map(|own: &Rows| &own.sorted);
+        Vec::from_iter(rows.map(|(k, v)| if is_key { *k } else { *v }))
+    };
+    if let (ACCOUNTS, Action::Insert(new, OnTaken::Skip)) = (table, action)
+        && column(tables, ACCOUNTS, false).contains(&new[0].1)
+    {
+        return Answer::Changed(0);
+    }
+    let answer = action.apply(table, tables);
+    if let (ACCOUNTS, Some(orders)) = (table, tables.get_mut(ORDERS)) {
+        match *action {
+            Action::Delete(key) => orders.sorted.retain(|(_, v)| *v != key),
+            Action::Rekey { from, to } => {
+                orders.sorted.iter_mut().filter(|(_, v)| *v == from).for_each(|(_, v)| *v = to)
+            }
+            _ => {}
+        }
+    }
+    let (keys, values) = (column(tables, ACCOUNTS, true), column(tables, ACCOUNTS, false));
+    let dangles =
+        |table, parents: &[i64]| column(tables, table, false).iter().any(|v| !parents.contains(v));
+    match answer {
+        _ if answer.is_error() => answer,
+        _ if (0..values.len()).any(|at| values[..at].contains(&values[at])) => Answer::KeyTaken,
+        _ if dangles(ORDERS, &keys) || dangles(NOTES, &values) => Answer::Dangling,
+        _ => answer,
     }
 }

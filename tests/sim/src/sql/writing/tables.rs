@@ -3,12 +3,18 @@
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, Row};
-use super::constraints;
 
 /// The names of the tables. All writers use the same ones.
 pub(super) const TABLES: [&str; 2] = ["checking", "savings"];
 /// The table whose values are balances, which must not fall below zero.
 pub(super) const CREDITS: &str = "credits";
+/// Its values are unique.
+pub(super) const ACCOUNTS: &str = "accounts";
+/// Its values follow the keys of the accounts.
+pub(super) const ORDERS: &str = "orders";
+/// Its values are those of accounts. The model lacks its key, which is a `serial`: a number that is given twice fails a statement.
+pub(super) const NOTES: &str = "notes";
+pub(super) const LINKED: [&str; 3] = [ACCOUNTS, ORDERS, NOTES];
 /// The file that has the rows of a load.
 pub(super) const FILE: &str = "rows.csv";
 
@@ -83,8 +89,7 @@ impl Action {
         match self {
             Self::Create { has_key } => {
                 let key = if *has_key { " PRIMARY KEY" } else { "" };
-                let check =
-                    if table == CREDITS { " CHECK (v >= 0)" } else { constraints::clauses(table) };
+                let check = if table == CREDITS { " CHECK (v >= 0)" } else { clauses(table) };
                 format!("CREATE TABLE {table} (k bigint{key}, v bigint{check})")
             }
             Self::Load(_) => format!("INSERT INTO {table} SELECT k, v FROM '{FILE}'"),
@@ -178,5 +183,15 @@ impl Action {
             true => Answer::KeyTaken,
             false => Answer::Changed(changed as u64),
         }
+    }
+}
+
+/// What follows the type of a table's values.
+fn clauses(table: &str) -> &'static str {
+    match table {
+        ACCOUNTS => " UNIQUE",
+        ORDERS => " REFERENCES accounts ON DELETE CASCADE ON UPDATE CASCADE",
+        NOTES => " REFERENCES accounts (v), id bigserial PRIMARY KEY",
+        _ => "",
     }
 }

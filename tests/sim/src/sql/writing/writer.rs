@@ -40,8 +40,6 @@ const PERCENT_ON_NODES: u64 = 12;
 const CROWDS: f64 = 0.2;
 /// Of the transactions that can have an idempotency key, this share does. As many of these run again after their commit.
 const KEYED: f64 = 0.3;
-/// So many seeds have one whose tables have constraints.
-const CONSTRAINED_EVERY: u64 = 3;
 /// Sessions may believe the protocol of their cluster for so long.
 const TERMS_TIME: Duration = Duration::from_secs(1);
 
@@ -59,11 +57,7 @@ pub(crate) fn writer(
     Hosted::new(async move |machine| {
         let folder = TempDir::new().map_err(|error| error.to_string())?;
         let (process, scope) = (None, Scope::Apart);
-        let widest = if seed.is_multiple_of(CONSTRAINED_EVERY) {
-            Scope::Constrained
-        } else {
-            Scope::Spanning
-        };
+        let widest = if scenario.constraints { Scope::Constrained } else { Scope::Spanning };
         Writer { machine, scenario, journal, rng, folder, hesitation, process, scope, widest }
             .run()
             .await
