@@ -164,12 +164,13 @@ mod tests {
         };
         for (stored, plain) in [
             ("(WITH gone AS (DELETE FROM t) SELECT 1)", "SELECT 1"),
-            ("SELECT interval(0) E'1.7 seconds' AS i", "SELECT interval '1.7 seconds' AS i"),
             ("SELECT make_interval(1 LIMIT 0) AS i", "SELECT make_interval(1) AS i"),
             ("SELECT DISTINCT ON () 1", "SELECT 1"),
         ] {
             assert!(parse(stored).is_err(), "{stored}");
             assert_eq!(plan(stored), plan(plain));
         }
+        // Only the revised dialect rounds it.
+        assert_eq!(plan("SELECT interval(0) '1.7 s' AS i"), plan("SELECT interval '1.7 s' AS i"));
     }
 }
