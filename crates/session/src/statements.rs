@@ -7,6 +7,7 @@ mod dependents;
 pub(crate) mod description;
 mod effects;
 mod grants;
+mod heap;
 mod indexes;
 pub(crate) mod notes;
 mod plain_views;
@@ -24,8 +25,6 @@ pub(crate) mod vacuum;
 mod views;
 mod with;
 
-use std::pin::Pin;
-
 use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
@@ -33,6 +32,7 @@ use cortado_sdk::{Error, Reply};
 use self::comments::comment;
 use self::effects::perform;
 use self::grants::change_grants;
+use self::heap::apart;
 use self::indexes::{analyze, create_index, drop_index, rename_index};
 use self::notes::{note_of, record};
 use self::plain_views::{create_plain_view, drop_objects};
@@ -244,12 +244,6 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
         Statement::ShowViews => apart(|| show_views(run, true)).await,
         Statement::ShowMaterializedViews => apart(|| show_views(run, false)).await,
     }
-}
-
-/// Makes a future on the heap. `Box::pin` would keep room for it in the frame of its caller, and statements nest.
-#[inline(never)]
-fn apart<F: Future>(make: impl FnOnce() -> F) -> Pin<Box<F>> {
-    Box::pin(make())
 }
 
 /// Runs a statement or a part of one, after the calls in it that have effects.

@@ -28,8 +28,8 @@ use crate::names::{
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::warn_of_values;
-use crate::statements::apart;
 use crate::statements::checks::add_checks;
+use crate::statements::heap::apart;
 use crate::statements::plain_views::check_views;
 use crate::tables::delta::Delta;
 use crate::tables::{Table, WrittenOrder};
