@@ -29,8 +29,22 @@ struct Decoded {
     /// A table reads its blocks with another type after a column has widened.
     ty: Type,
     vector: Vector,
-    /// Whether it ascends, and has no null.
-    is_sorted: bool,
+    /// Only a column that is searched needs this.
+    is_sorted: OnceLock<bool>,
+}
+
+impl Decoded {
+    /// Whether its rows ascend, and have no null.
+    fn is_sorted(&self, rows: usize) -> bool {
+        let is_in_order = |a: &Option<Cell<'_>>, b: &Option<Cell<'_>>| match (a, b) {
+            (Some(Cell::Number(a)), Some(Cell::Number(b))) => a <= b,
+            (Some(Cell::Text(a)), Some(Cell::Text(b))) => a <= b,
+            _ => false,
+        };
+        *self.is_sorted.get_or_init(|| {
+            rows > 1 && (0..rows).map(|row| self.vector.cell(row)).is_sorted_by(is_in_order)
+        })
+    }
 }
 
 impl CachedBlock {
@@ -70,7 +84,7 @@ impl CachedBlock {
     ) -> Result<Range<usize>, FinalError> {
         let (decoded, rows) = (self.decoded(*column, ty)?, self.rows()?);
         let is_comparable = |bound: &Bound| matches!(bound, Bound::Prefix(_)) == ty.is_bytes();
-        if !(decoded.is_sorted && from.iter().chain(to).all(is_comparable)) {
+        if !(decoded.is_sorted(rows) && from.iter().chain(to).all(is_comparable)) {
             return Ok(0..rows);
         }
         let first = |is_reached: &dyn Fn(&Bound) -> bool| {
@@ -88,9 +102,10 @@ impl CachedBlock {
         let Some(((column, ty, value), others)) = values.split_first() else {
             return Ok((0..rows).collect());
         };
-        let Decoded { vector, is_sorted, .. } = &*self.decoded(*column, *ty)?;
+        let decoded = self.decoded(*column, *ty)?;
+        let vector = &decoded.vector;
         let is_equal = |row: &usize| vector.cell(*row) == Some(*value);
-        let mut found: Vec<_> = match is_sorted {
+        let mut found: Vec<_> = match decoded.is_sorted(rows) {
             true => (bisect(rows, |row| vector.cell(row) >= Some(*value))..rows)
                 .take_while(is_equal)
                 .collect(),
@@ -131,14 +146,7 @@ impl CachedBlock {
             return Ok(Cow::Borrowed(decoded));
         }
         let vector = self.head.decode(&in_memory(&self.bytes), column, ty)?;
-        let is_in_order = |a: &Option<Cell<'_>>, b: &Option<Cell<'_>>| match (a, b) {
-            (Some(Cell::Number(a)), Some(Cell::Number(b))) => a <= b,
-            (Some(Cell::Text(a)), Some(Cell::Text(b))) => a <= b,
-            _ => false,
-        };
-        let rows = self.rows()?;
-        let is_sorted = rows > 1 && (0..rows).map(|row| vector.cell(row)).is_sorted_by(is_in_order);
-        let new = Decoded { ty, vector, is_sorted };
+        let new = Decoded { ty, vector, is_sorted: OnceLock::new() };
         match known.set(new) {
             Ok(()) => known.get().map(Cow::Borrowed).ok_or(FinalError::Damaged),
             Err(new) => Ok(Cow::Owned(new)),
