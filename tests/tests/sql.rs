@@ -33,7 +33,7 @@ fn mistakes_show_before_anything_runs() {
     let data = sales();
     for (statements, options, told) in [
         ("SELECT 1;\nSELECT (1", &[][..], "line 2"),
-        ("MERGE INTO t", &[], "MERGE is not supported"),
+        ("MERGE INTO t", &[], "expected USING"),
         ("-- nothing here", &[], "there is no statement"),
         ("report.sql", &[], "cortado sql -f report.sql"),
         ("SHOW STREAMS", &[], "streams and their views need a cluster"),

@@ -15,6 +15,7 @@ pub struct Script {
     name: Option<String>,
     statements: Arc<[Statement]>,
     pub(crate) may_have_effects: bool,
+    pub(crate) rounds_interval: bool,
 }
 
 impl Script {
@@ -55,6 +56,7 @@ impl Script {
             name,
             statements: Arc::default(),
             may_have_effects: sql::may_have_effects(text),
+            rounds_interval: sql::rounds_interval(text),
         };
         script.statements = sql::parse(text).map_err(|error| script.mistake(&error))?.into();
         Ok(script)

@@ -67,6 +67,10 @@ use crate::{Answer, Run, StatementContext};
 
 /// Runs a statement in the present transaction, and records the definition that it changes.
 pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
+    if run.cx.script.rounds_interval && !run.cx.env.variables.settings().is_revised {
+        let message = "a precision that rounds an interval is not supported in this dialect; write only the digits that it should have";
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
     let qualified = qualify(run).await?;
     let run = &mut run
         .with(StatementContext { qualified: qualified.as_ref().or(run.cx.qualified), ..run.cx });

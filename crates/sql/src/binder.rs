@@ -232,12 +232,9 @@ impl<'c> Binder<'c> {
     /// The tokens of a query, under the present settings.
     fn tokens(&mut self, text: &str) -> Binding<Vec<TokenWithSpan>> {
         let mut tokens = syntax::tokens(text, self.catalog.language)?;
-        let (places, is_revised) = (rounded_intervals(&tokens), self.has(Choice::Revised));
-        if is_revised {
-            places.into_iter().rev().for_each(|literal| make_cast(&mut tokens, literal));
-        } else if !places.is_empty() {
-            let warning = "the precision of an interval has no effect here; write only the digits that it should have";
-            self.plan.scalars.program.remarks.warnings.insert(warning.to_owned());
+        if self.has(Choice::Revised) {
+            let literals = rounded_intervals(&tokens).into_iter().rev();
+            literals.for_each(|literal| make_cast(&mut tokens, literal));
         }
         self.may_name_rows |= names_rows(text);
         Ok(tokens)

@@ -60,5 +60,5 @@ pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};
 pub use self::statement::relation_named;
 pub use self::statement::{Statement, With, WithPart, parse};
 pub use self::tokens::names_rows;
-pub use self::values::{bytes_beside_rows, parameters_in};
+pub use self::values::{bytes_beside_rows, parameters_in, rounds_interval};
 pub use self::variables::{Assigned, Lifetime, OWN_SCHEMA, Variables};

@@ -80,13 +80,18 @@ pub(crate) fn rounded_intervals(tokens: &[TokenWithSpan]) -> Vec<RangeInclusive<
         else {
             return None;
         };
-        let step = 10_i128.pow(9_u32.saturating_sub(digits.parse().ok()?));
-        (Interval::parse(text)?.nanos % step != 0).then_some(at..=last)
+        is_rounded(text, digits).then_some(at..=last)
     };
     (0..tokens.len())
         .filter(|at| keyword_of(&tokens[*at].token) == Keyword::INTERVAL)
         .filter_map(literal_at)
         .collect()
+}
+
+/// Whether an interval has more fractional digits than these.
+pub(crate) fn is_rounded(interval: &str, digits: &str) -> bool {
+    let step = digits.parse().ok().map(|digits| 10_i128.pow(9_u32.saturating_sub(digits)));
+    step.zip(Interval::parse(interval)).is_some_and(|(step, value)| value.nanos % step != 0)
 }
 
 /// Makes `'text'::type` of `type 'text'`.

@@ -8,6 +8,7 @@ use cortado_types::SqlState;
 
 use crate::error::{Place, SqlError};
 use crate::query::Query;
+use crate::tokens::is_rounded;
 
 /// Most bytes of one list.
 pub(crate) const LIST_BYTES: usize = 16 << 20;
@@ -265,6 +266,22 @@ pub(crate) fn waits_for_locks(text: &str) -> bool {
         lexemes.takes("key");
         if lexemes.takes("update") || lexemes.takes("share") {
             return !lexemes.any(|next| text[next].eq_ignore_ascii_case("nowait"));
+        }
+    }
+    false
+}
+
+/// Whether a text has a literal such as `interval(0) '1.7 s'`. Only the revised dialect `postgres` rounds it.
+#[must_use]
+pub fn rounds_interval(text: &str) -> bool {
+    let mut lexemes = Lexemes { text, at: 0, tokens: 0 };
+    while lexemes.any(|next| text[next].eq_ignore_ascii_case("interval")) {
+        let mut ahead = lexemes.clone();
+        if ahead.takes("(")
+            && let (Some([digits]), Some(literal)) = (ahead.words().as_deref(), ahead.next())
+            && is_rounded(text[literal].trim_matches('\''), digits)
+        {
+            return true;
         }
     }
     false

@@ -126,7 +126,7 @@ fn the_page_shows_the_rebalancing() {
     browser.wait_until(
         "the ring",
         20,
-        "document.getElementById('if-left').textContent.includes('Choose')",
+        "document.getElementById('if-left')?.textContent.includes('Choose')",
     );
     let told = |event: &str| {
         let line = format!("document.querySelector('#log [data-event={event}]')");
@@ -176,7 +176,7 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     browser.wait_until(
         "the page to say so",
         30,
-        "document.getElementById('banner').textContent.trim()",
+        "document.getElementById('banner')?.textContent.trim()",
     );
     let moved = format!("!['{entry_node}', ''].includes(document.body.dataset.answeredBy)");
     browser.wait_until("another node's answers", 30, &moved);
@@ -218,10 +218,10 @@ fn a_page_asks_for_a_token_and_shows_all_with_it() {
     let asks = "!document.getElementById('token-form').hidden";
     browser.wait_until("the page to ask", 20, asks);
     let _ = browser.run(&shown("cortado_00_00"));
-    let unknown = "document.getElementById('banner').textContent.includes('not known here')";
+    let unknown = "document.getElementById('banner')?.textContent.includes('not known here')";
     browser.wait_until("the page to say that this is no token", 20, unknown);
     let _ = browser.run(&shown(&format!(" Bearer {token} ")));
-    let alive = "document.getElementById('health-text').textContent.startsWith('3 of 3')";
+    let alive = "document.getElementById('health-text')?.textContent.startsWith('3 of 3')";
     browser.wait_until("three nodes", 20, &format!("{alive} && !({asks})"));
     let lines: Vec<_> = (0..20).map(|n| case_line(n, n * 250, "norte")).collect();
     cluster.publish_lines("first", &lines);
@@ -262,7 +262,7 @@ fn the_page_says_why_a_stream_is_stalled() {
     cluster.start_stream(&short_windows());
     cluster.publish_plain("a", 0, 60);
     browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
-    let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits').textContent)";
+    let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits')?.textContent)";
     browser.wait_until("the reason", 40, says);
 }
 
@@ -299,7 +299,7 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
     browser.wait_until(
         "the table",
         20,
-        "document.getElementById('catalog').textContent === 'sales3 rows'",
+        "document.getElementById('catalog')?.textContent === 'sales3 rows'",
     );
 
     run_query(&browser, "SELECT\n '😀', payd FROM sales", "failed");
@@ -323,7 +323,7 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
     browser.wait_until(
         "the receipt",
         20,
-        "document.getElementById('job-receipt').textContent.includes('complete: 3 rows')",
+        "document.getElementById('job-receipt')?.textContent.includes('complete: 3 rows')",
     );
 
     let _ = browser.run("document.getElementById('tab-query').click()");

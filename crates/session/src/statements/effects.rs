@@ -106,7 +106,16 @@ async fn arguments(
     let Some(query) = all.arguments(call).filter(|_| call.literal.is_none()) else {
         return Ok(Some(call.literal.iter().cloned().collect()));
     };
-    let mut rows = rows_of(run, query).await?;
+    let mut rows = rows_of(run, query).await.map_err(|error| match error.code() {
+        SqlState::UNDEFINED_COLUMN => Error::coded(
+            SqlState::UNDEFINED_COLUMN,
+            format!(
+                "in the arguments of '{}', which see no rows of a subquery: {error}",
+                call.name
+            ),
+        ),
+        _ => error,
+    })?;
     if rows.len() > 1 {
         let message =
             format!("'{}' would be called for several rows; send a statement for each", call.name);

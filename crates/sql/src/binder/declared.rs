@@ -11,12 +11,14 @@ use crate::lineage::declarations;
 
 impl Binder<'_> {
     pub(super) fn as_declared(&mut self, mut rows: Rows) -> Rows {
+        // The nodes bind a view again, and know only the types of its tables.
         let says_more = |column: &StoredColumn| {
             column.ty != column.ty.plain()
-                || matches!(
-                    column.declared,
-                    Some(Declared::Digits(_) | Declared::Padded(_) | Declared::Vector)
-                )
+                || !self.is_view
+                    && matches!(
+                        column.declared,
+                        Some(Declared::Digits(_) | Declared::Padded(_) | Declared::Vector)
+                    )
         };
         let mut tables = self.plan.tables.iter();
         if !tables

@@ -92,7 +92,7 @@ fn check_interval(rest: &[&Token]) -> Result<(), &'static str> {
         _ => return Ok(()),
     };
     let text = match value {
-        // The binder rounds it, or warns.
+        // The binder rounds it, or the session refuses it.
         Token::SingleQuotedString(_) => Some(&String::new()),
         Token::EscapedStringLiteral(text) | Token::UnicodeStringLiteral(text) => Some(text),
         Token::DollarQuotedString(quoted) => Some(&quoted.value),

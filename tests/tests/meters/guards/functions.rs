@@ -1,6 +1,6 @@
 //! Every function gets its worst arguments, in rows that would take hours.
 
-use cortado_engine::sql::function_names;
+use cortado_engine::sql::{function_names, may_have_effects};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
@@ -27,7 +27,8 @@ const OTHERS: &str = "t LIKE '%A_A_A_A_A_A_A_A_A_A_A_A_B%'|t ILIKE u|t ~ $P|t SI
     j::text::jsonb|u = ANY(a)|a && a|t < u|concat(t, t) = concat(t, u)|d ^ n|extract(year FROM s)|trim(u FROM t)|position(u IN t)|\
     substring(t FROM $P)|overlay(t PLACING u FROM n)|current_timestamp|current_date|localtimestamp|localtime|current_user|session_user|\
     user|current_catalog|first(t ORDER BY u)|last(t ORDER BY u)|percentile_cont(0.5) WITHIN GROUP (ORDER BY f)|\
-    quantile_cont(f, 0.5)|mode() WITHIN GROUP (ORDER BY t)|_pg_expandarray(a::bigint[])";
+    quantile_cont(f, 0.5)|mode() WITHIN GROUP (ORDER BY t)|_pg_expandarray(a::bigint[])|\
+    has_column_privilege('worst', t, 'SELECT')";
 
 #[test]
 fn no_function_outlasts_its_statement_or_takes_the_memory_while_posts_go_on() {
@@ -54,8 +55,11 @@ fn no_function_outlasts_its_statement_or_takes_the_memory_while_posts_go_on() {
     let (mut lists, mut posts) = (Vec::from_iter(ARGUMENTS.split('|')), 0);
     let others = Vec::from_iter(OTHERS.split('|'));
     let mut unknown = Vec::from_iter(others.iter().copied().filter(|call| !is_called(call)));
+    // These are called once for a statement, and take no columns of a subquery.
+    let (once, others_of_registry): (Vec<_>, Vec<_>) =
+        function_names().partition(|name| may_have_effects(&format!("{name}()")));
     // The port's rules refuse `regexp_matches`, which earlier rules take for `regexp_like`.
-    for name in function_names().filter(|name| *name != "regexp_matches") {
+    for name in others_of_registry.into_iter().filter(|name| *name != "regexp_matches") {
         lists.shuffle(&mut random);
         let mut calls = lists.iter().flat_map(|list| {
             ["", " OVER (ORDER BY t)"].map(|over| format!("{name}({list}){over}"))
@@ -68,6 +72,18 @@ fn no_function_outlasts_its_statement_or_takes_the_memory_while_posts_go_on() {
         team.meter.post(&[prompt(posts, "11-30T21:05", "acme", 1)]);
     }
     assert_eq!(unknown, [""; 0], "these functions need a list of arguments");
+    for name in once {
+        for list in ["", "t", "n", "t, n", "n, n", "t, n, b", "'TimeZone', t, b"] {
+            let error = port.query(&format!("SELECT {name}({list}) FROM worst")).error;
+            // A sequence or a setting may also be unknown.
+            let is_told =
+                |code: &str| code == CANCELLED || ["22", "42", "54", "55"].contains(&&code[..2]);
+            assert!(
+                error.as_ref().is_none_or(|(code, _)| is_told(code)),
+                "{name}({list}): {error:?}"
+            );
+        }
+    }
     team.await_idle();
     assert_eq!(team.meter.rows("SELECT calls FROM hourly"), json!([[posts]]));
     team.assert_peak_below(768);
