@@ -107,6 +107,13 @@ impl<'b> PackedNumbers<'b> {
         Some([self.least, self.least.checked_add(span)?])
     }
 
+    /// The number of a row, if the list has that row.
+    pub fn get(self, row: usize) -> Option<i64> {
+        let (width, mut word) = (usize::from(self.width), [0; 8]);
+        word[..width].copy_from_slice(self.bytes.get(row * width..)?.get(..width)?);
+        (row < self.count).then(|| unpack(self.least, word))
+    }
+
     #[inline]
     pub fn map<T>(self, rows: SomeRows<'_>, make: impl FnMut(i64) -> T) -> Vec<T> {
         with_rows!(self, rows, |all| all.map(make).collect())

@@ -186,13 +186,13 @@ impl<'l> Lookup<'l> {
         for (id, row) in rows {
             let stored = types().enumerate().map(|(column, ty)| {
                 let place = row.place(column, width).filter(|_| self.columns.contains(&column));
-                place.map(|place| row.block.vector(place, ty)).transpose()
+                place.map(|place| row.block.row(place, ty, row.at)).transpose()
             });
             let stored = stored.collect::<Result<Vec<_>, _>>()?;
             let load = (stored[width].is_none() && self.columns.contains(&width))
                 .then(|| row.part.job.to_string());
             let cells = stored.iter().enumerate().map(|(column, vector)| match vector {
-                Some(vector) => vector.cell(row.at),
+                Some((vector, at)) => vector.cell(*at),
                 None => {
                     load.as_ref().filter(|_| column == width).map(|id| Cell::Text(id.as_bytes()))
                 }
@@ -230,7 +230,8 @@ impl Row<'_> {
         let Some(place) = self.place(width + 1, width) else {
             return Ok(self.part.first_row(self.number).wrapping_add(self.at as u64).cast_signed());
         };
-        match self.block.vector(place, Type::Int)?.cell(self.at) {
+        let (ids, at) = self.block.row(place, Type::Int, self.at)?;
+        match ids.cell(at) {
             Some(Cell::Number(id)) => Ok(id as i64),
             _ => Err(Halt::Declined),
         }

@@ -79,8 +79,13 @@ impl<'b> Encoded<'b> {
             }
             Form::Numbers(numbers) => (Values::Numbers(within(self.ty, numbers, rows)?), &[][..]),
             Form::Wide(all) => {
-                let all = all.iter().copied().map(i128::from_le_bytes).collect();
-                (Values::Wide(selected(all, rows)), &[][..])
+                let values = match rows {
+                    Some(rows) => {
+                        rows.iter().map(|row| i128::from_le_bytes(all[*row as usize])).collect()
+                    }
+                    None => all.iter().copied().map(i128::from_le_bytes).collect(),
+                };
+                (Values::Wide(values), &[][..])
             }
             Form::Texts(spans, texts) => (Values::Texts(selected(spans, rows)), texts),
             Form::Dictionary(entries, texts, codes) => {
@@ -105,6 +110,12 @@ impl<'b> Encoded<'b> {
     ) -> Option<Vec<u32>> {
         let Form::Numbers(numbers) = self.form else { return None };
         must_fit(self.ty, numbers).then(|| self.without_nulls(numbers.select(rows, passes)))
+    }
+
+    /// Its numbers, if they have 64 bits, need no check, and no row is null.
+    pub(crate) fn plain(&self) -> Option<PackedNumbers<'b>> {
+        let Form::Numbers(numbers) = self.form else { return None };
+        (self.nulls.is_empty() && must_fit(self.ty, numbers)).then_some(numbers)
     }
 
     /// The different texts and then a null, if the vector has a dictionary.
