@@ -4,15 +4,19 @@
 //!
 //! The first member leads. It closes the group once the one before has its verdict. So one group runs while another one
 //! commits, and a transaction that needs the changes of that one waits for the next draft.
+//!
+//! While transactions meet on their keys, groups can't overlap, and only their size decides the rate. They are then *serial*:
+//! each begins after the verdict of the one before, and its leader waits a moment for the callers of that one to come back.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cortado_engine::sql::{Diagnostic, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Access, Footprint, Keys};
-use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
+use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 use tokio::time::timeout;
 
 use crate::draft::Draft;
@@ -21,6 +25,10 @@ use crate::draft::Draft;
 const MEMBERS: usize = 64;
 /// A group takes no further member once its draft has so many rows, or bytes.
 const FULL: (u64, usize) = (128, 256 << 10);
+/// So many groups are serial after a transaction has had to wait for the next draft.
+const SERIAL_GROUPS: u8 = 64;
+/// How long the leader of a serial group waits for members.
+const GATHERING: Duration = Duration::from_millis(5);
 
 /// What the transactions of a queue have in common.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -51,7 +59,27 @@ impl Subject {
 
 /// Gives turns in the order of arrival.
 #[derive(Clone, Default)]
-pub(crate) struct Queue(Arc<Mutex<Groups>>);
+pub(crate) struct Queue {
+    groups: Arc<Mutex<Groups>>,
+    crowd: Arc<Crowd>,
+}
+
+/// The transactions that wait for a turn or for an outcome.
+#[derive(Default)]
+struct Crowd {
+    present: AtomicUsize,
+    /// The most at a time, since the last group has closed.
+    peak: AtomicUsize,
+}
+
+/// Counts a transaction in a crowd while it lives.
+pub(crate) struct Present(Arc<Crowd>);
+
+impl Drop for Present {
+    fn drop(&mut self) {
+        self.0.present.fetch_sub(1, Ordering::Relaxed);
+    }
+}
 
 pub(crate) type Turn = OwnedMutexGuard<Groups>;
 
@@ -60,6 +88,8 @@ pub(crate) struct Groups {
     pub(crate) open: Option<Group>,
     /// The group whose changes the open draft may lack, with the keys that it writes.
     pub(crate) previous: Option<(Arc<Fate>, BTreeMap<JobId, Keys>)>,
+    /// How many further groups are serial.
+    serial: u8,
 }
 
 /// Transactions that commit together.
@@ -76,6 +106,8 @@ pub(crate) struct Group {
 pub(crate) struct Fate {
     /// Whether its commit is sent, or else never will be.
     is_sent: OnceLock<bool>,
+    /// Its members; [`MEMBERS`] once it is full.
+    joined: watch::Sender<usize>,
     closed: SetOnce<()>,
     /// The verdict comes before the events are in their streams.
     decided: SetOnce<()>,
@@ -102,10 +134,16 @@ pub(crate) enum Outcome {
 pub(crate) struct Lead(pub(crate) Arc<Fate>);
 
 impl Queue {
+    pub(crate) fn enter(&self) -> Present {
+        let present = self.crowd.present.fetch_add(1, Ordering::Relaxed) + 1;
+        self.crowd.peak.fetch_max(present, Ordering::Relaxed);
+        Present(Arc::clone(&self.crowd))
+    }
+
     /// Waits until the caller may join a group, or begin one.
     pub(crate) async fn turn(&self) -> Turn {
         loop {
-            let mut turn = Arc::clone(&self.0).lock_owned().await;
+            let mut turn = Arc::clone(&self.groups).lock_owned().await;
             turn.open.take_if(|group| group.fate.outcome.initialized());
             let full = match &turn.open {
                 Some(group) if group.is_full() => Arc::clone(&group.fate),
@@ -120,14 +158,22 @@ impl Queue {
         }
     }
 
-    /// Lets others join the leader's group until the previous one has its verdict. Then it closes the group.
+    /// Lets others join the leader's group until the previous one has its verdict, or until a serial one has the whole crowd.
+    /// Then it closes the group.
     pub(crate) async fn gather(&self, turn: Turn, patience: Duration) -> Option<Group> {
         let previous = turn.previous.as_ref().map(|(fate, _)| Arc::clone(fate));
+        let serial = turn.open.as_ref().filter(|_| turn.is_serial());
+        let joined = serial.map(|group| group.fate.joined.subscribe());
         drop(turn);
         if let Some(previous) = previous {
             let _ = timeout(patience, previous.decided.wait()).await;
+        } else if let Some(mut joined) = joined {
+            let expected = self.crowd.peak.load(Ordering::Relaxed).min(MEMBERS);
+            let _ = timeout(GATHERING, joined.wait_for(|members| *members >= expected)).await;
         }
-        let mut turn = self.0.lock().await;
+        let mut turn = self.groups.lock().await;
+        self.crowd.peak.store(self.crowd.present.load(Ordering::Relaxed), Ordering::Relaxed);
+        turn.serial = turn.serial.saturating_sub(1);
         let group = turn.open.take()?;
         turn.previous = Some((Arc::clone(&group.fate), group.draft.written_keys()));
         let _ = group.fate.closed.set(());
@@ -136,6 +182,22 @@ impl Queue {
 }
 
 impl Groups {
+    /// Whether the open group, or the next one, is serial.
+    pub(crate) const fn is_serial(&self) -> bool {
+        self.serial > 0 && (self.open.is_none() || self.previous.is_none())
+    }
+
+    /// A transaction has to wait for the next draft.
+    pub(crate) const fn note_contention(&mut self) {
+        self.serial = SERIAL_GROUPS;
+    }
+
+    /// Whether the previous group writes some of these keys.
+    pub(crate) fn is_writing(&self, keys: &Footprint) -> bool {
+        let mut written = self.previous.iter().flat_map(|(_, written)| written);
+        written.any(|(table, own)| keys.get(table).is_some_and(|other| other.read.overlaps(own)))
+    }
+
     /// Lets the next draft have the changes of the previous group. Returns whether that has got its verdict in time.
     pub(crate) async fn await_previous(&mut self, patience: Duration) -> bool {
         let Some((fate, _)) = self.previous.take() else { return true };
@@ -144,6 +206,11 @@ impl Groups {
 }
 
 impl Group {
+    /// Tells its leader of a new member.
+    pub(crate) fn announce(&self) {
+        self.fate.joined.send_replace(if self.is_full() { MEMBERS } else { self.members });
+    }
+
     fn is_full(&self) -> bool {
         self.members >= MEMBERS || self.size.0 >= FULL.0 || self.size.1 >= FULL.1
     }
@@ -190,5 +257,59 @@ impl Drop for Lead {
                     .with("the program stops, and the change may have taken effect"),
             ),
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::draft::Saved;
+
+    const PATIENCE: Duration = Duration::from_secs(1);
+
+    fn join(turn: &mut Turn) {
+        let (members, fate) =
+            turn.open.take().map(|own| (own.members, own.fate)).unwrap_or_default();
+        let saved = Saved(Default::default(), Default::default(), BTreeMap::new());
+        let draft = Draft { saved, assumed: Vec::new() };
+        turn.open.insert(Group { draft, size: (0, 0), members: members + 1, fate }).announce();
+    }
+
+    /// Two transactions have met in it, and the first one has begun a group.
+    async fn after_a_crowd(is_contended: bool) -> (Queue, Turn) {
+        let queue = Queue::default();
+        drop([queue.enter(), queue.enter()]);
+        let mut turn = queue.turn().await;
+        if is_contended {
+            turn.note_contention();
+        }
+        join(&mut turn);
+        (queue, turn)
+    }
+
+    #[tokio::test]
+    async fn only_the_leader_of_a_serial_group_waits_for_the_crowd() {
+        let (queue, turn) = after_a_crowd(false).await;
+        assert_eq!(queue.gather(turn, PATIENCE).now_or_never().flatten().unwrap().members, 1);
+
+        let (queue, turn) = after_a_crowd(true).await;
+        let mut gathered = pin!(queue.gather(turn, PATIENCE));
+        assert!(gathered.as_mut().now_or_never().is_none());
+        join(&mut queue.turn().await);
+        assert_eq!(gathered.now_or_never().flatten().unwrap().members, 2);
+    }
+
+    #[tokio::test]
+    async fn a_crowd_that_stays_away_holds_up_one_group() {
+        let (queue, turn) = after_a_crowd(true).await;
+        Lead(queue.gather(turn, PATIENCE).await.unwrap().fate).note_verdict();
+        let mut turn = queue.turn().await;
+        assert!(turn.is_serial());
+        join(&mut turn);
+        assert_eq!(queue.gather(turn, PATIENCE).now_or_never().flatten().unwrap().members, 1);
     }
 }

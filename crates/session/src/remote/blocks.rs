@@ -20,8 +20,8 @@ use crate::shared::BlockCache;
 
 /// Most bytes of a block that a request can store.
 pub(crate) const PUT_BYTES: usize = cortado_protocol::limits::HEAD_BYTES - 1_024;
-/// Blocks that are stored at the same time.
-const AT_ONCE: usize = 4;
+/// Blocks that are stored at the same time: large ones, and small ones, which then share a sync.
+const AT_ONCE: [usize; 2] = [4, 16];
 /// Fetched blocks beyond these bytes go to a temporary file.
 const MEMORY_BYTES: u64 = 8 << 20;
 /// Most parts that one request names.
@@ -32,12 +32,13 @@ pub(crate) async fn put(port: &dyn Port, slots: u8, blocks: Blocks) -> Result<()
     let numbered =
         |(part, blocks): (JobId, BTreeMap<u64, Block>)| std::iter::repeat(part).zip(blocks);
     let blocks = Vec::from_iter(blocks.into_iter().flat_map(numbered));
+    let are_small = blocks.iter().map(|(_, (_, block))| block.len()).sum::<usize>() <= PUT_BYTES;
     let stored = stream::iter(blocks).map(|(part, (number, block))| async move {
         let bytes = block.read().map_err(|error| Error::ended(error.to_string()))?;
         let put = BlockRequest::Put { part, slots, number, bytes };
         port.ask(ClientRequest::Blocks(put)).await.map(drop)
     });
-    stored.buffer_unordered(AT_ONCE).try_collect().await
+    stored.buffer_unordered(AT_ONCE[usize::from(are_small)]).try_collect().await
 }
 
 /// The blocks that a plan reads, of which this process has its `own`.

@@ -29,6 +29,9 @@ const STATEMENTS: usize = 16;
 /// How long it waits for a turn before it runs alone.
 const PATIENCE: Duration = Duration::from_secs(1);
 
+/// A block that runs again, and the keys that it has changed the first time.
+type Replayed<'b> = (&'b Block, &'b Footprint);
+
 /// What a transaction does after a turn.
 enum Next {
     /// It is committed. The leader also has the tables whose compaction is behind.
@@ -64,7 +67,7 @@ impl Session {
         };
         let sibling = self.txn.sibling();
         let own = std::mem::replace(&mut self.txn, sibling);
-        let answer = self.commit_in_group(call, Some(block), subject).await;
+        let answer = self.commit_in_group(call, Some((block, &own.changed_keys())), subject).await;
         self.txn = own;
         answer
     }
@@ -97,7 +100,7 @@ impl Session {
     async fn commit_in_group(
         &mut self,
         call: Call<'_>,
-        block: Option<&Block>,
+        block: Option<Replayed<'_>>,
         mut subject: Subject,
     ) -> Result<Option<Answer>, Error> {
         let mut conflicts = 0;
@@ -129,20 +132,26 @@ impl Session {
     async fn take_turn(
         &mut self,
         call: Call<'_>,
-        block: Option<&Block>,
+        block: Option<Replayed<'_>>,
         subject: &Subject,
     ) -> Result<Next, Error> {
         let port = Arc::clone(&self.txn.remote()?.port);
         port.step_aside().await?;
         let queue = self.txn.shared().queue(port.caller(), subject);
+        let _present = queue.enter();
         let patience =
             self.env.variables.lock_timeout().map_or(PATIENCE, |limit| limit.min(PATIENCE));
         let Ok(mut turn) = tokio::time::timeout(patience, queue.turn()).await else {
             return Ok(Next::Alone);
         };
         let open = turn.open.as_ref().map(|group| Arc::clone(&group.fate));
-        if matches!(subject, Subject::Keys(_)) && !turn.await_previous(patience).await {
+        let is_serial = matches!(subject, Subject::Keys(_)) || turn.is_serial();
+        if is_serial && !turn.await_previous(patience).await {
             return Ok(Next::Alone);
+        }
+        let (block, expected) = block.unzip();
+        if expected.is_some_and(|keys| turn.is_writing(keys)) {
+            return Ok(await_next_draft(turn, patience).await);
         }
         self.txn
             .enter_group(turn.open.as_ref().map(|group| &group.draft), subject.reserved())
@@ -220,6 +229,7 @@ impl Session {
 
 /// Without an open group it keeps the turn, since those behind it are likely to need the same keys.
 async fn await_next_draft(mut turn: Turn, patience: Duration) -> Next {
+    turn.note_contention();
     let is_in_time = match turn.open.as_ref().map(|group| Arc::clone(&group.fate)) {
         None => turn.await_previous(patience).await,
         Some(open) => {

@@ -128,12 +128,9 @@ impl Transaction {
             [std::mem::take(&mut self.blocks), BTreeMap::new()],
             std::mem::take(&mut self.events),
         );
-        *open = Some(Group {
-            draft: Draft { saved, assumed },
-            size,
-            members: members + 1,
-            fate: Arc::clone(&fate),
-        });
+        let draft = Draft { saved, assumed };
+        open.insert(Group { draft, size, members: members + 1, fate: Arc::clone(&fate) })
+            .announce();
         self.joined = Some(Arc::clone(&fate));
         (fate, ids)
     }
