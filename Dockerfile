@@ -14,10 +14,10 @@ COPY . .
 RUN target="$(rustc -vV | sed -n 's/^host: //p')" \
     && RUSTFLAGS='-C target-feature=+crt-static' \
        cargo build --profile dist --locked --bin cortado-node --bin cortado --target "$target" \
-    && mkdir -p /image/data \
+    && mkdir -p /image/data /image/tmp \
     && cp "target/$target/dist/cortado-node" "target/$target/dist/cortado" /image/ \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
-    && chmod 1777 /image/data
+    && chmod 1777 /image/data /image/tmp
 
 FROM scratch
 COPY --from=build /image/ /

@@ -44,7 +44,7 @@ else
 fi
 install -D -m 644 "$authorities" "$context/image/etc/ssl/certs/ca-certificates.crt"
 # The container may run as any user, so all may write here; a volume takes the mode from the image.
-mkdir -m 1777 "$context/image/data"
+mkdir -m 1777 "$context/image/data" "$context/image/tmp"
 
 # The final stage of the Dockerfile, with the files from above.
 {
