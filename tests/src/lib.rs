@@ -6,7 +6,7 @@
 //!   [`chaos`] makes random faults of every kind.
 //! - [`kernel`] filters ports and freezes disks, [`intruder`] breaks the protocols, [`forger`]
 //!   forges addresses, [`hostile`] is a client with a certificate that means harm.
-//! - [`browser`] is a real browser, [`minio`] a real S3 server, and [`packages`] are programs that others have written.
+//! - [`browser`] is a real browser, [`minio`] a real S3 server, [`mock`] a made-up one, and [`packages`] are programs that others have written.
 
 pub mod browser;
 pub mod chaos;
@@ -17,6 +17,7 @@ pub mod hostile;
 pub mod intruder;
 pub mod kernel;
 pub mod minio;
+pub mod mock;
 pub mod outage;
 pub mod packages;
 pub mod storm;

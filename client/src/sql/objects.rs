@@ -1,7 +1,8 @@
 //! Lets statements read objects in S3. They are copied into a temporary folder, and then read like any files.
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use cortado_backup::error_of;
 use cortado_dataset::{Discovered, Survey};
@@ -12,7 +13,7 @@ use cortado_protocol::job::TableFiles;
 use cortado_s3::{Bucket, Listed, SCHEME};
 use cortado_sdk::{Error, Reply};
 use cortado_session::{Finder, OwnFiles};
-use futures_util::{TryStreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 
 /// Objects that are read at the same time.
 const AT_ONCE: usize = 4;
@@ -73,23 +74,20 @@ async fn download(url: &str, folder: &Path) -> Result<String, Error> {
         list(&bucket, of_objects).await.map_err(error_of)?,
         FilePattern::new(of_objects, Rules::NEWEST),
     );
-    // The reader warns of the folders that a pattern leaves out.
-    for parent in
-        listed.iter().filter_map(|object| Some(folder.join(Path::new(&object.key).parent()?)))
-    {
-        fs::create_dir_all(&parent).map_err(|source| Error::io("create", &parent, source))?;
-    }
-    let mut wanted = Vec::new();
-    for object in listed {
-        let path = folder.join(&object.key);
-        if object.bytes == 0 && path.is_dir() {
-            continue;
-        }
-        if matcher.matches(&object.key) {
-            wanted.push(Ok((object, path)));
-        } else if object.key.contains(".metadata.json") {
-            fs::write(&path, "").map_err(|source| Error::io("write", &path, source))?;
-        }
+    let parents = BTreeSet::from_iter(listed.iter().flat_map(|object| {
+        object.key.match_indices('/').map(|(at, _)| object.key[..at].to_owned())
+    }));
+    // Hadoop marks a folder by an empty object of its name.
+    let objects =
+        listed.into_iter().filter(|object| object.bytes > 0 || !parents.contains(&object.key));
+    let (wanted, others): (Vec<_>, Vec<_>) =
+        objects.partition(|object| matcher.matches(&object.key));
+    if let Some(odd) = wanted.iter().find(|object| !object.is_path()) {
+        return Err(Error::bad_input(format!(
+            "{url} matches the key {:?}, which can't be read: a part of it is empty, . or .., or has a control \
+             character; copy the object to another key, or narrow the pattern",
+            odd.key
+        )));
     }
     if wanted.is_empty() {
         return Err(Error::bad_input(format!(
@@ -97,10 +95,37 @@ async fn download(url: &str, folder: &Path) -> Result<String, Error> {
         )));
     }
     let bucket = &bucket;
-    let copy =
-        |(object, path): (Listed, PathBuf)| async move { bucket.download(&object, &path).await };
-    stream::iter(wanted).try_for_each_concurrent(AT_ONCE, copy).await.map_err(error_of)?;
+    let copy = |object: Listed| async move {
+        let path = folder.join(&object.key);
+        make_parent(&path).map_err(|source| Error::io("create the folder of", &path, source))?;
+        bucket.download(&object, &path).await.map_err(error_of)
+    };
+    stream::iter(wanted).map(Ok).try_for_each_concurrent(AT_ONCE, copy).await?;
+    for object in others.iter().filter(|object| object.is_path()) {
+        leave_trace(&folder.join(&object.key))?;
+    }
     Ok(pattern.to_owned())
+}
+
+fn make_parent(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)
+}
+
+/// Makes what the reader must know of an object that it does not read: it warns of the folders that a pattern leaves
+/// out, and knows a table by its markers. A key that no file can have is neither.
+fn leave_trace(path: &Path) -> Result<(), Error> {
+    use io::ErrorKind::{AlreadyExists, InvalidFilename, IsADirectory, NotADirectory};
+    let is_marker =
+        path.file_name().is_some_and(|name| name.to_string_lossy().contains(".metadata.json"));
+    match make_parent(path).and_then(|()| if is_marker { fs::write(path, "") } else { Ok(()) }) {
+        Err(source)
+            if ![AlreadyExists, InvalidFilename, IsADirectory, NotADirectory]
+                .contains(&source.kind()) =>
+        {
+            Err(Error::io("create", path, source))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The objects that a pattern may match, and the markers of the table whose partition they may be.

@@ -7,7 +7,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use cortado_s3::Bucket;
+use cortado_s3::{Bucket, Listed};
 use cortado_sdk::{Error, blocking};
 
 /// How the name of a file begins while it is written.
@@ -90,9 +90,10 @@ impl Storage {
             }
             Self::Bucket(bucket, prefix) => {
                 let listed = bucket.list(&format!("{prefix}{folder}"), usize::MAX).await;
-                let files = listed.map_err(error_of)?.into_iter().filter_map(|object| {
-                    Some((object.key.strip_prefix(prefix)?.to_owned(), object.bytes))
-                });
+                let files =
+                    listed.map_err(error_of)?.into_iter().filter(Listed::is_path).filter_map(
+                        |object| Some((object.key.strip_prefix(prefix)?.to_owned(), object.bytes)),
+                    );
                 Ok(files.collect())
             }
         }

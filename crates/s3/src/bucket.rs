@@ -1,19 +1,23 @@
 //! The requests to one bucket.
 
 use std::fs::File;
+use std::future::ready;
 use std::io::{self, Read, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::{
     BackoffConfig, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig,
 };
 
 use crate::error::Error;
-use crate::http::{ANSWER_WITHIN, Http};
+use crate::exchange::SILENCE;
+use crate::http::Http;
+use crate::keys;
+use crate::settings::{Settings, Variables, is_name};
 
 /// How the URL of an object begins.
 pub const SCHEME: &str = "s3://";
@@ -29,6 +33,8 @@ const AT_ONCE: usize = 4;
 pub struct Bucket {
     name: String,
     store: AmazonS3,
+    /// The same for a service that deletes only one object in a request.
+    singly: AmazonS3,
 }
 
 /// One version of an object.
@@ -43,33 +49,46 @@ pub struct Listed {
     tag: Option<String>,
 }
 
-impl From<ObjectMeta> for Listed {
-    fn from(object: ObjectMeta) -> Self {
-        Self {
-            key: object.location.into(),
-            bytes: object.size,
-            written_ms: object.last_modified.timestamp_millis(),
-            tag: object.e_tag,
-        }
+impl Listed {
+    fn new(key: String, object: ObjectMeta) -> Self {
+        let written_ms = object.last_modified.timestamp_millis();
+        Self { key, bytes: object.size, written_ms, tag: object.e_tag }
+    }
+
+    /// Whether its key is a relative path: no part is empty, `.` or `..`, or has a control character. Other objects can
+    /// only be listed.
+    #[must_use]
+    pub fn is_path(&self) -> bool {
+        Path::parse(&self.key).is_ok_and(|path| path.as_ref() == self.key)
+    }
+
+    /// Whether it is one of the empty objects by which consoles show a folder.
+    fn is_folder(&self) -> bool {
+        self.bytes == 0 && self.key.ends_with('/')
     }
 }
 
-/// The first of some variables of the environment that has a value.
-fn variable(names: &[&str]) -> Result<Option<String>, Error> {
-    let set = names
-        .iter()
-        .find_map(|name| Some((name, std::env::var(name).ok().filter(|value| !value.is_empty())?)));
-    match set {
-        Some((name, value)) if !value.bytes().all(|byte| byte.is_ascii_graphic()) => Err(
-            Error::Refused(format!("{name} has a blank, a line break or a letter beyond ASCII")),
-        ),
-        set => Ok(set.map(|(_, value)| value)),
+fn builder(name: &str, settings: Settings) -> Result<AmazonS3Builder, Error> {
+    let backoff =
+        BackoffConfig { init_backoff: Duration::from_millis(250), ..BackoffConfig::default() };
+    let mut builder = AmazonS3Builder::new()
+        .with_http_connector(Http::new(&settings)?)
+        .with_retry(RetryConfig { backoff, max_retries: 10, retry_timeout: 2 * SILENCE })
+        .with_bucket_name(name)
+        .with_region(settings.region)
+        // In this style, the builder adds nothing to the address, which names the bucket already.
+        .with_virtual_hosted_style_request(true)
+        .with_endpoint(settings.address)
+        .with_skip_signature(settings.keys.is_none());
+    if let Some(token) = settings.token {
+        builder = builder.with_token(token);
     }
-}
-
-fn is_name(text: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
+    if settings.sends_checksums {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
+    // Without any keys, the builder would look for some at the cloud's metadata address.
+    let (id, secret) = settings.keys.unwrap_or_default();
+    Ok(builder.with_access_key_id(id).with_secret_access_key(secret))
 }
 
 impl Bucket {
@@ -80,49 +99,13 @@ impl Bucket {
         let (name, key) = named
             .filter(|(name, _)| is_name(name))
             .ok_or_else(|| refused("expected s3://BUCKET/KEY"))?;
-        let region = variable(&["AWS_REGION", "AWS_DEFAULT_REGION"])?
-            .unwrap_or_else(|| "us-east-1".to_owned());
-        let keys = (variable(&["AWS_ACCESS_KEY_ID"])?, variable(&["AWS_SECRET_ACCESS_KEY"])?);
-        if keys.0.is_some() != keys.1.is_some() {
-            return Err(refused(
-                "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither for a public bucket",
-            ));
-        }
-        let backoff =
-            BackoffConfig { init_backoff: Duration::from_millis(250), ..BackoffConfig::default() };
-        let mut builder = AmazonS3Builder::new()
-            .with_http_connector(Http::new().map_err(|error| refused(&error.to_string()))?)
-            .with_retry(RetryConfig { backoff, max_retries: 10, retry_timeout: 2 * ANSWER_WITHIN })
-            .with_bucket_name(name)
-            .with_region(
-                Some(region)
-                    .filter(|region| is_name(region))
-                    .ok_or_else(|| refused("AWS_REGION is no region"))?,
-            )
-            .with_skip_signature(keys.0.is_none())
-            // Without any keys, the builder would look for some at the cloud's metadata address.
-            .with_access_key_id(keys.0.unwrap_or_default())
-            .with_secret_access_key(keys.1.unwrap_or_default());
-        if let Some(token) = variable(&["AWS_SESSION_TOKEN"])? {
-            builder = builder.with_token(token);
-        }
-        if let Some(endpoint) = variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"])? {
-            let parsed = url::Url::parse(&endpoint).ok().filter(|address| {
-                ["http", "https"].contains(&address.scheme())
-                    && address.as_str().parse::<hyper::Uri>().is_ok()
-            });
-            builder =
-                builder.with_endpoint(parsed.ok_or_else(|| {
-                    refused("AWS_ENDPOINT_URL is no URL such as https://host:9000")
-                })?);
-        }
-        Ok((
-            Self {
-                name: name.to_owned(),
-                store: builder.build().map_err(|error| refused(&error.to_string()))?,
-            },
-            key,
-        ))
+        let settings = Variables(&|name| std::env::var_os(name)).settings(name);
+        let builder = settings.and_then(|settings| builder(name, settings));
+        let builder = builder.map_err(|error| refused(&error.to_string()))?;
+        let build =
+            |builder: AmazonS3Builder| builder.build().map_err(|error| refused(&error.to_string()));
+        let singly = build(builder.clone().with_disable_bulk_delete(true))?;
+        Ok((Self { name: name.to_owned(), store: build(builder)?, singly }, key))
     }
 
     /// The URL of a key.
@@ -149,20 +132,23 @@ impl Bucket {
         Path::parse(key).map_err(|error| self.failed(key)(error.into()))
     }
 
-    /// The first objects below a folder.
+    /// The first objects below a folder, whatever their keys are.
     pub async fn list(&self, folder: &str, most: usize) -> Result<Vec<Listed>, Error> {
-        self.store
-            .list(Some(&self.path(folder)?))
-            .take(most)
-            .map_ok(Listed::from)
-            .try_collect()
-            .await
-            .map_err(self.failed(folder))
+        let (mut objects, mut all) =
+            (self.store.list(Some(&self.path(folder)?)).take(most), Vec::new());
+        while let Some(object) = objects.try_next().await.map_err(self.failed(folder))? {
+            let key = keys::decode(object.location.as_ref()).ok_or_else(|| {
+                Error::Unreachable(format!("{}: the listing can't be read", self.url(folder)))
+            })?;
+            all.extend(Some(Listed::new(key, object)).filter(|object| !object.is_folder()));
+        }
+        Ok(all)
     }
 
     /// The object with a key.
     pub async fn look(&self, key: &str) -> Result<Listed, Error> {
-        self.store.head(&self.path(key)?).await.map(Listed::from).map_err(self.failed(key))
+        let object = self.store.head(&self.path(key)?).await.map_err(self.failed(key))?;
+        Ok(Listed::new(object.location.to_string(), object))
     }
 
     /// The bytes of a small object.
@@ -181,15 +167,21 @@ impl Bucket {
         self.store.put(&self.path(key)?, bytes.into()).await.map(drop).map_err(self.failed(key))
     }
 
-    /// Deletes objects, as far as they exist.
+    /// Deletes objects, as far as they exist: a thousand in a request, or one by one if the service refuses that.
     pub async fn delete(&self, keys: &[String]) -> Result<(), Error> {
         let paths = keys.iter().map(|key| self.path(key)).collect::<Result<Vec<_>, _>>()?;
-        let deleted = self
-            .store
-            .delete_stream(stream::iter(paths).map(Ok).boxed())
-            .try_collect::<Vec<_>>()
-            .await;
-        deleted.map(drop).map_err(self.failed(keys.first().map_or("", |key| key)))
+        let delete = |store: &AmazonS3| {
+            let deleted = store.delete_stream(stream::iter(paths.clone()).map(Ok).boxed());
+            deleted.map_ok(drop).map_err(self.failed(keys.first().map_or("", |key| key)))
+        };
+        match delete(&self.store).try_collect::<()>().await {
+            Err(Error::Refused(_) | Error::Missing(_)) => {
+                let exists =
+                    |outcome: &Result<(), Error>| ready(!matches!(outcome, Err(Error::Missing(_))));
+                delete(&self.singly).filter(exists).try_collect().await
+            }
+            outcome => outcome,
+        }
     }
 
     /// Copies exactly this version of an object into a new file.

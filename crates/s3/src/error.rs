@@ -1,5 +1,11 @@
 //! Why a request fails.
 
+use std::error::Error as StdError;
+use std::io;
+
+/// Any error of the HTTP client.
+pub(crate) type Cause = Box<dyn StdError + Send + Sync>;
+
 /// A failed request. Its text names the object, and says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -17,15 +23,33 @@ pub enum Error {
     Unreachable(String),
 }
 
+/// An error, and those that have caused it.
+pub(crate) fn causes<'e>(
+    error: &'e (dyn StdError + 'static),
+) -> impl Iterator<Item = &'e (dyn StdError + 'static)> {
+    std::iter::successors(Some(error), |error| {
+        // `source` skips the error that an error of I/O wraps.
+        match error.downcast_ref().and_then(io::Error::get_ref) {
+            Some(wrapped) => Some(wrapped as &(dyn StdError + 'static)),
+            None => (*error).source(),
+        }
+    })
+}
+
+/// The code in the XML of a refusal.
+pub(crate) fn code_in(text: &str) -> Option<&str> {
+    Some(text.split_once("<Code>")?.1.split_once('<')?.0)
+}
+
 impl Error {
     pub(crate) fn of(url: String, error: &object_store::Error) -> Self {
         use object_store::Error as Store;
+        if let Some(Self::Refused(why)) = causes(error).find_map(|cause| cause.downcast_ref()) {
+            return Self::Refused(format!("{url}: {why}"));
+        }
         let text = error.to_string();
         // The body of a refusal may quote the request, with its token.
-        let code = text
-            .split_once("<Code>")
-            .and_then(|(_, rest)| rest.split_once('<'))
-            .map(|(code, _)| code);
+        let code = code_in(&text);
         let is_forbidden =
             matches!(error, Store::PermissionDenied { .. } | Store::Unauthenticated { .. });
         match (error, code) {
@@ -35,8 +59,14 @@ impl Error {
             (Store::NotFound { .. }, _) => Self::Missing(url),
             (Store::Precondition { .. }, _) => Self::Changed(url),
             (Store::InvalidPath { .. }, _) => Self::Refused(format!("{url}: {text}")),
+            (_, Some(code @ ("InvalidRequest" | "InvalidArgument" | "MissingContentMD5"))) => {
+                Self::Refused(format!(
+                    "{url}: the service refuses the request ({code}); AWS_REQUEST_CHECKSUM_CALCULATION must be \
+                 when_supported for a bucket with Object Lock, and when_required for a service without checksums"
+                ))
+            }
             _ if is_forbidden
-                || ["403 Forbidden", "400 Bad Request", "redirect"]
+                || ["403 Forbidden", "400 Bad Request", "405 Method Not Allowed", "redirect"]
                     .iter()
                     .any(|status| text.contains(status)) =>
             {

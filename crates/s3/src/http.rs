@@ -1,65 +1,98 @@
-//! Carries the requests of `object_store` over the HTTP client that webhooks use, too.
+//! Carries the requests of `object_store` over the HTTP client that webhooks use, too, and decides which are repeated.
 
-use std::error::Error;
-use std::sync::{Arc, LazyLock};
-use std::time::Duration;
-
-use http_body_util::{BodyExt, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::{Client, connect};
+use bytes::Bytes;
+use hyper::header::{HeaderValue, PROXY_AUTHORIZATION};
+use hyper::{Response, StatusCode};
+use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use object_store::ClientOptions;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
-    HttpResponse, HttpResponseBody, HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
-use rustls::{ClientConfig, RootCertStore};
 
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
-/// Time limit of a request with its whole answer.
-pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(120);
-/// Most bytes of an answer.
-const ANSWER_BYTES: usize = 1 << 30;
+use crate::connect::{Connector, connector};
+use crate::error::{Cause, Error, causes, code_in};
+use crate::exchange::{Upload, exchange};
+use crate::keys;
+use crate::settings::Settings;
+
+/// The codes with which a service answers 400 to an upload that has stalled or broken off.
+const STALLED: [&str; 2] = ["RequestTimeout", "IncompleteBody"];
 
 #[derive(Clone, Debug)]
-pub(crate) struct Http(Client<HttpsConnector<connect::HttpConnector>, HttpRequestBody>);
+pub(crate) struct Http {
+    client: Client<Connector, Upload>,
+    /// How errors name the proxy; empty without one.
+    through: String,
+    /// The login at a proxy that reads the requests. A tunnel has its own, which the service must not see.
+    login: Option<HeaderValue>,
+}
+
+/// A failure that no retry mends.
+fn for_good(why: String) -> HttpError {
+    HttpError::new(HttpErrorKind::Unknown, Error::Refused(why))
+}
 
 impl Http {
-    /// It trusts the authorities of the system.
-    pub(crate) fn new() -> Result<Self, rustls::Error> {
-        static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
-            let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            Arc::new(roots)
-        });
-        let tls =
-            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        let tls = tls
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(Arc::clone(&ROOTS))
-            .with_no_client_auth();
-        let mut tcp = connect::HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(CONNECT_WITHIN));
-        let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls)
-            .https_or_http()
-            .enable_http1()
-            .wrap_connector(tcp);
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
+    pub(crate) fn new(settings: &Settings) -> Result<Self, Error> {
+        let proxy = settings.proxy.as_ref();
+        let forwarding = proxy.filter(|_| settings.address.starts_with("http:"));
+        Ok(Self {
+            client: Client::builder(TokioExecutor::new()).build(connector(settings)?),
+            through: proxy
+                .map(|proxy| format!(", through the proxy {}", proxy.uri()))
+                .unwrap_or_default(),
+            login: forwarding.and_then(|proxy| proxy.basic_auth().cloned()),
+        })
     }
 
-    async fn exchange(
-        &self,
-        request: HttpRequest,
-    ) -> Result<HttpResponse, Box<dyn Error + Send + Sync>> {
-        let (head, body) = self.0.request(request).await?.into_parts();
-        let body = Full::new(Limited::new(body, ANSWER_BYTES).collect().await?.to_bytes());
-        Ok(HttpResponse::from_parts(
-            head,
-            HttpResponseBody::new(body.map_err(|never| match never {})),
+    fn login_refused(&self) -> HttpError {
+        for_good(format!(
+            "a login is needed{}; give it as http://USER:PASSWORD@HOST:PORT",
+            self.through
         ))
+    }
+
+    /// Every request of this crate can be repeated, so a failure has the kind that is always retried, if that may help.
+    fn failed(&self, error: &Cause) -> HttpError {
+        let cause = causes(&**error).last().unwrap_or(&**error);
+        match (cause.downcast_ref(), cause.to_string()) {
+            (Some(rustls::Error::InvalidCertificate(why)), _) => for_good(format!(
+                "the service's certificate is not accepted ({why}); AWS_CA_BUNDLE names a file with the authority that has signed it"
+            )),
+            // The type of a tunnel's errors is private.
+            (_, text) if text.ends_with("proxy authorization required") => self.login_refused(),
+            (_, text) => {
+                HttpError::new_boxed(HttpErrorKind::Request, (text + &self.through).into())
+            }
+        }
+    }
+
+    /// An answer in the form from which `object_store` draws the right conclusion.
+    fn judge(
+        &self,
+        mut answer: Response<Bytes>,
+        is_listing: bool,
+    ) -> Result<HttpResponse, HttpError> {
+        let text = || String::from_utf8_lossy(answer.body());
+        match answer.status() {
+            StatusCode::OK if is_listing => *answer.body_mut() = keys::encode_all(&text()).into(),
+            StatusCode::BAD_REQUEST
+                if code_in(&text()).is_some_and(|code| STALLED.contains(&code)) =>
+            {
+                *answer.status_mut() = StatusCode::REQUEST_TIMEOUT;
+            }
+            StatusCode::PROXY_AUTHENTICATION_REQUIRED => return Err(self.login_refused()),
+            StatusCode::NOT_IMPLEMENTED => {
+                return Err(for_good(
+                    "the service does not implement the request; if it knows no checksums, set \
+                     AWS_REQUEST_CHECKSUM_CALCULATION=when_required"
+                        .to_owned(),
+                ));
+            }
+            _ => {}
+        }
+        Ok(answer.map(Into::into))
     }
 }
 
@@ -71,17 +104,11 @@ impl HttpConnector for Http {
 
 #[async_trait::async_trait]
 impl HttpService for Http {
-    /// Every request of this crate can be repeated, so each failure has the kind that is always retried.
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let answer = tokio::time::timeout(ANSWER_WITHIN, self.exchange(request)).await;
-        answer.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
-            let causes = std::iter::successors(Some(&*error as &(dyn Error + 'static)), |cause| {
-                (*cause).source()
-            });
-            HttpError::new_boxed(
-                HttpErrorKind::Request,
-                causes.last().map(ToString::to_string).unwrap_or_default().into(),
-            )
-        })
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let query = request.uri().query().unwrap_or_default();
+        let is_listing = query.split('&').any(|pair| pair == "list-type=2");
+        request.headers_mut().extend(self.login.clone().map(|login| (PROXY_AUTHORIZATION, login)));
+        let answer = exchange(request, |request| self.client.request(request)).await;
+        self.judge(answer.map_err(|error| self.failed(&error))?, is_listing)
     }
 }

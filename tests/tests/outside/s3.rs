@@ -52,7 +52,7 @@ fn a_pattern_reads_more_objects_than_a_page_lists() {
 
 #[test]
 fn requests_are_repeated_and_a_replaced_object_fails_the_query() {
-    let Some(minio) = Minio::start().map(Arc::new) else { return };
+    let Some(minio) = Minio::start_plain().map(Arc::new) else { return };
     let folder = tempfile::tempdir().unwrap();
     let rows = (0..10_000).map(|n| format!("{n},{}\n", "x".repeat(1_000)));
     std::fs::write(folder.path().join("long.csv"), format!("n,text\n{}", String::from_iter(rows)))
@@ -80,7 +80,7 @@ fn requests_are_repeated_and_a_replaced_object_fails_the_query() {
 
 #[test]
 fn wrong_keys_and_names_are_explained() {
-    let Some(minio) = Minio::start() else { return };
+    let Some(minio) = Minio::start_plain() else { return };
     for statement in [
         "FROM 's3://books/a.csv'",
         "FROM 's3://books/*.csv'",
@@ -116,7 +116,7 @@ fn wrong_keys_and_names_are_explained() {
 
 #[test]
 fn a_bucket_keeps_backups_and_a_prune_gives_way_to_one() {
-    let Some(minio) = Minio::start() else { return };
+    let Some(minio) = Minio::start_plain() else { return };
     let cluster = Cluster::up(1);
     let backup = |arguments: &[&str]| {
         cluster.cortado(&["backup"]).args(arguments).args(&["s3://books/nightly/", "--json"])
@@ -149,4 +149,64 @@ fn a_bucket_keeps_backups_and_a_prune_gives_way_to_one() {
     run("DROP TABLE t");
     minio.grant(backup(&["restore"])).run().ok();
     assert_eq!(run("FROM t"), "n\n2\n");
+}
+
+#[test]
+fn only_the_authorities_of_the_bundle_are_trusted() {
+    let Some(minio) = Minio::start() else { return };
+    let copy = || minio.grant(sql("COPY (SELECT 1 AS n) TO 's3://books/a.csv'"));
+    copy().run().ok();
+    copy()
+        .env("AWS_CA_BUNDLE", "")
+        .run()
+        .exits(2, &["certificate is not accepted", "AWS_CA_BUNDLE"]);
+    copy().env("AWS_CA_BUNDLE", "missing.pem").run().exits(2, &["AWS_CA_BUNDLE names missing.pem"]);
+}
+
+#[test]
+fn a_tunnel_leads_to_a_bucket_that_is_named_in_the_host() {
+    let Some(minio) = Minio::start() else { return };
+    let proxy = minio.proxy(|request| {
+        request.line() == "CONNECT books.localhost:9000"
+            && request.header("proxy-authorization") == Some("Basic YW5uOnNlc2FtZQ==")
+    });
+    let through = |login: &str| {
+        minio
+            .grant(sql("COPY (SELECT 7 AS n) TO 's3://books/d/a.csv'; FROM 's3://books/d/*.csv'"))
+            .env("AWS_ENDPOINT_URL", "https://localhost:9000")
+            .env("AWS_S3_ADDRESSING_STYLE", "virtual")
+            .env("HTTPS_PROXY", format!("http://{login}@{proxy}"))
+            .run()
+    };
+    assert_eq!(through("ann:sesame").ok().stdout, "n\n7\n");
+    assert_eq!(minio.grant(sql("FROM 's3://books/d/a.csv'")).run().ok().stdout, "n\n7\n");
+    assert!(!through("ann:mistaken").exits(2, &["a login is needed"]).stderr.contains("mistaken"));
+}
+
+#[test]
+fn a_bucket_with_object_lock_takes_backups_and_large_files() {
+    let Some(minio) = Minio::start() else { return };
+    minio
+        .curl("/locked", &["-X", "PUT", "-H", "x-amz-bucket-object-lock-enabled: true"])
+        .run()
+        .ok();
+    let retention = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+        <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+    minio.curl("/locked?object-lock=", &["-X", "PUT", "--data-binary", retention]).run().ok();
+    let cluster = Cluster::up(1);
+    let run = |arguments: &[&str]| minio.grant(cluster.cortado(arguments)).run().ok().stdout;
+    for n in 1..=2 {
+        run(&["sql", &format!("CREATE OR REPLACE TABLE t AS SELECT {n} AS n")]);
+        run(&["backup", "create", "s3://locked/b"]);
+    }
+    run(&["backup", "prune", "--keep", "1", "s3://locked/b"]);
+    run(&["sql", "DROP TABLE t"]);
+    run(&["backup", "restore", "s3://locked/b"]);
+    assert_eq!(run(&["sql", "FROM t"]), "n\n2\n");
+
+    let in_parts =
+        "COPY (SELECT repeat('x', 1000) AS x FROM generate_series(1, 9000)) TO 's3://locked/a.csv';
+        SELECT sum(length(x)) AS n FROM 's3://locked/a.csv'";
+    assert_eq!(minio.grant(sql(in_parts)).run().ok().stdout, "n\n9000000\n");
+    assert!(minio.curl("/locked/a.csv", &["--head"]).run().ok().stdout.contains("COMPLIANCE"));
 }
