@@ -8,6 +8,31 @@ use crate::function::Function;
 use crate::kernels::numerics;
 use crate::program::{Arithmetic, NodeId, Op};
 
+/// The cause that a code of [`Evaluation::fault`] stands for, and the guard against it.
+#[must_use]
+pub fn fault_text(code: SqlState) -> &'static str {
+    match code {
+        SqlState::DIVISION_BY_ZERO => {
+            "it divides by zero; let 'where', 'case' or 'nullif' leave such rows out"
+        }
+        SqlState::INVALID_TIME => {
+            "a value is no valid date or time; let 'where', 'case' or 'try_cast' leave such rows out"
+        }
+        SqlState::TIME_OVERFLOW => {
+            "it makes a date or time that does not exist or is out of range; let 'where' or 'case' leave such rows out"
+        }
+        SqlState::INVALID_TEXT => {
+            "it converts what can't be converted; let 'where', 'case' or 'try_cast' leave such rows out"
+        }
+        SqlState::OUT_OF_RANGE => {
+            "a value is too large or out of range; let 'where', 'case' or 'try_cast' leave such rows out"
+        }
+        _ => {
+            "a function or a cast gets a value that it can't take; let 'where', 'case' or 'try_cast' leave such rows out"
+        }
+    }
+}
+
 impl Evaluation<'_> {
     /// The code of the error that a node has in a row.
     pub fn fault(&self, mut node: NodeId, row: usize) -> SqlState {

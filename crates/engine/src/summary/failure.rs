@@ -120,9 +120,12 @@ impl Failure {
             _ => None,
         };
         let Some((column, problem)) = misfit else {
+            let why = match self.problem {
+                Problem::Fault { code, .. } => cortado_expr::fault_text(code),
+                _ => "let 'where' or 'case' leave such rows out",
+            };
             return format!(
-                "{place}: an expression can't be computed for the row {}; guard against a division by zero, an \
-                 overflow or a cast that fails with WHERE or CASE",
+                "{place}: an expression can't be computed for the row {}; {why}",
                 self.row(table)
             );
         };

@@ -207,10 +207,8 @@ impl Expressions {
         };
         let code = evaluated.evaluation.fault(node, row);
         let row = self.example(evaluated.chunk, row, self.program.columns_below([node]));
-        Err(FinalError::Rows(code.with(format!(
-            "{} can't be computed{row}: it divides by zero, converts what can't be converted, or makes a value that is \
-             too large; let 'where', 'case', 'nullif' or 'try_cast' leave such rows out",
-            self.shown(node)))))
+        let (shown, why) = (self.shown(node), cortado_expr::fault_text(code));
+        Err(FinalError::Rows(code.with(format!("{shown} can't be computed{row}: {why}"))))
     }
 
     fn example(&self, chunk: &Chunk, row: usize, columns: impl Iterator<Item = usize>) -> String {
