@@ -27,6 +27,7 @@ mod lost_commits;
 mod output;
 mod progress_bar;
 mod publish_command;
+mod publish_input;
 mod read_options;
 mod rejects;
 mod results;
@@ -184,7 +185,10 @@ async fn run_with(
             job_commands::rejects(&cluster, job, table.as_deref(), output).await
         }
         Command::Backup(command) => backup_command::run(cluster, command, output).await,
-        Command::Nodes => cluster_commands::nodes(&cluster, output).await,
+        Command::Nodes { address: None, .. } => cluster_commands::nodes(&cluster, output).await,
+        Command::Nodes { address: Some(port), all } => {
+            cluster_commands::address(&cluster, port, all, output).await
+        }
         Command::Ring => cluster_commands::ring(&cluster, output).await,
         Command::Log { follow } => log_command::log(cluster, follow, output).await,
         Command::Drain { node } => cluster_commands::drain(&cluster, node, output).await,

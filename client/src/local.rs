@@ -18,6 +18,7 @@ pub use crate::durability::Durability;
 pub use cortado_local::ProcessId;
 pub use down::{Ended, down, stop};
 pub use folder::Folder;
+pub(crate) use grow::CLIENT_NAME;
 pub use nodes::NodeFolder;
 pub use ports::PortClaim;
 pub use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};

@@ -155,16 +155,34 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     if let Some(found) = streams::find(cluster, name).await? {
         return Ok(found.job);
     }
-    let all: Vec<ListedJob> =
-        if name.contains('.') { crate::job::list(cluster).await? } else { Vec::new() };
-    let advice =
-        match all.iter().find(|job| job.is_stream && job.plan == format!("{}:{name}", job.owner)) {
-            Some(job) => {
-                format!("this command calls the stream of '{}' --stream {}", job.owner, job.plan)
+    // Without the list, the message only says less.
+    let mut all: Vec<ListedJob> = crate::job::list(cluster).await.unwrap_or_default();
+    all.retain(|job| job.is_stream);
+    let of_other =
+        |job: &&ListedJob| name.contains('.') && job.plan == format!("{}:{name}", job.owner);
+    let advice = match all.iter().find(of_other) {
+        Some(job) => {
+            format!("this command calls the stream of '{}' --stream {}", job.owner, job.plan)
+        }
+        None => {
+            let making =
+                format!("CREATE STREAM or `cortado events start --stream {name}` makes it");
+            match names_of(&all) {
+                Some(names) => format!("{making}, or choose one with --stream: {names}"),
+                None => making,
             }
-            None => format!("CREATE STREAM or `cortado events start --stream {name}` makes it"),
-        };
+        }
+    };
     Err(Error::NotFound(format!("there is no stream '{name}'; {advice}")))
+}
+
+/// The first names of some streams, for a message.
+fn names_of(streams: &[ListedJob]) -> Option<String> {
+    const SHOWN: usize = 10;
+    let names =
+        std::collections::BTreeSet::from_iter(streams.iter().map(|stream| stream.plan.as_str()));
+    let more = if names.len() > SHOWN { " and others, which `cortado jobs` lists" } else { "" };
+    (!names.is_empty()).then(|| Vec::from_iter(names.into_iter().take(SHOWN)).join(", ") + more)
 }
 
 /// Makes a stream, unless a stream with this name runs; returns its id, and whether it is new. Waits for the

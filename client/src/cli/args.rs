@@ -231,7 +231,14 @@ Examples:
         table: Option<String>,
     },
     /// Show the members and their states
-    Nodes,
+    Nodes {
+        /// Print only HOST:PORT of one live node
+        #[arg(long, value_enum, value_name = "PORT")]
+        address: Option<Port>,
+        /// With --address: of all live nodes, separated by commas
+        #[arg(long, requires = "address")]
+        all: bool,
+    },
     /// Show the owners of the slots, each node's share of each stream, and moves in progress
     Ring,
     /// Show events of the cluster: members that came and went, elections, revivals
@@ -415,6 +422,15 @@ fn new_id(text: &str) -> Result<JobId, Error> {
         ));
     }
     Ok(id)
+}
+
+/// A port that nodes have for other programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Port {
+    /// The HTTP API and the live page
+    Http,
+    /// The port for psql and PostgreSQL's drivers
+    Postgres,
 }
 
 #[cfg(test)]

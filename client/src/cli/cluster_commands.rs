@@ -13,6 +13,7 @@ use cortado_sdk::requests;
 use cortado_sdk::views::workers;
 use serde_json::json;
 
+use super::args::Port;
 use super::catalog_command;
 use super::output::{Output, grouped, table, warn};
 use crate::cluster::unexpected;
@@ -52,6 +53,36 @@ let zones = zones_text(&zones);
             view.answered_by,
         )
     })
+}
+
+/// Prints the address of a port at the first live node that has one, or at `all` of them.
+pub(super) async fn address(
+    cluster: &Cluster,
+    port: Port,
+    all: bool,
+    output: Output,
+) -> Result<(), Error> {
+    let (view, _, _, pg_addrs, _) = cluster.overview().await?;
+    let alive = view.members.iter().filter(|member| member.state == MemberState::Alive);
+    if alive.clone().next().is_none() {
+        return Err(Error::Unreachable("no node is alive; `cortado nodes` says why".to_owned()));
+    }
+    let addresses = alive.filter_map(|member| match port {
+        Port::Http => member.http_addr,
+        Port::Postgres => *pg_addrs.get(&member.id)?,
+    });
+    let wanted = if all { usize::MAX } else { 1 };
+    let addresses: Vec<_> = addresses.take(wanted).map(|address| address.to_string()).collect();
+    if addresses.is_empty() {
+        let keys = match port {
+            Port::Http => "http_port, and http_bind or http_advertise",
+            Port::Postgres => "pg_port, and http_bind or pg_advertise",
+        };
+        return Err(Error::NotFound(format!(
+            "no live node has such an address that others can reach; set {keys} in node.toml"
+        )));
+    }
+    output.show(&json!({ "addresses": addresses }), |_| addresses.join(","))
 }
 
 pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error> {

@@ -107,8 +107,27 @@ async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
         format!("{}\n\n{}", members_table(&report.view, None), report.durability.sentence())
     })?;
     if !output.json {
-        let dir = output::quoted(&report.folder);
-        output::note(&format!("use it with `--cluster {dir}` or `export CORTADO_CLUSTER={dir}`"));
+        tell_ways_in(report)?;
+    }
+    Ok(())
+}
+
+/// Says how the client, a browser and psql reach the cluster. Standard output stays a table and a sentence.
+fn tell_ways_in(report: &UpReport) -> Result<(), Error> {
+    let dir = output::quoted(&report.folder);
+    output::note(&format!("use it with `--cluster {dir}` or `export CORTADO_CLUSTER={dir}`"));
+    let mut nodes = Folder::open(&report.folder)?.nodes()?;
+    nodes.retain(|node| node.process().is_some());
+    if let Some((node, address)) = nodes.iter().find_map(|node| Some((node, node.http_addr()?))) {
+        let scheme = if node.has_https() { "https" } else { "http" };
+        output::note(&format!("page: {scheme}://{address}/"));
+    }
+    if let Some(address) = nodes.iter().find_map(NodeFolder::pg_addr) {
+        // With the name of the profile's certificate, psql owns what `cortado sql` makes.
+        let user = local::CLIENT_NAME;
+        output::note(&format!(
+            "psql: PGPASSWORD=$(cortado init token {user} --role client --cluster {dir}) psql postgresql://{user}@{address}/cortado"
+        ));
     }
     Ok(())
 }

@@ -88,6 +88,11 @@ pub(super) async fn finish(
         let rows = files.iter().map(|file| (&*file.name, file.rows, file.bytes));
         output::note(&output::files_table(rows));
         output::note(&format!("written to {}", out.display()));
+    } else if !to.is_pipe() && !status.job.writes_table() {
+        let job = status.job;
+        output::note(&format!(
+            "the reports are in the cluster: `cortado result {job} --out DIR` writes them to files"
+        ));
     }
     output.or_note(to.is_pipe(), &format!("{}{hint}", output::receipt_line(&receipt)))?;
     Ok(receipt)

@@ -3,6 +3,7 @@
 mod completion;
 mod printer;
 mod prompt;
+mod shortcuts;
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
@@ -16,6 +17,7 @@ use serde_json::json;
 
 use self::printer::Printer;
 use self::prompt::{Input, Prompt};
+use self::shortcuts::statement_for;
 use super::args::SqlArguments;
 use super::confirm;
 use super::output::{self, Output};
@@ -53,7 +55,7 @@ pub(super) async fn run(
         (Some(text), _) if text.ends_with(".sql") && !text.contains(char::is_whitespace) => {
             return Err(Error::BadInput(format!("a file needs -f: cortado sql -f {text}")));
         }
-        (Some(text), _) => Some(Script::parse(&text)),
+        (Some(text), _) => Some(Script::parse(&statement_for(&text).unwrap_or(text))),
         (None, Some(path)) if path.as_os_str() != "-" => Some(Script::load(&path)),
         (None, None) if io::stdin().is_terminal() => None,
         (None, _) => Some(Script::read(io::stdin().lock(), "standard input".as_ref())),

@@ -13,6 +13,8 @@ use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::generate::Random;
 
+/// The name in the certificate of the profile.
+pub(crate) const CLIENT_NAME: &str = "local";
 /// The names of the zones.
 pub(super) const ZONES: RangeInclusive<char> = 'a'..='z';
 
@@ -115,7 +117,7 @@ fn write_profile(
     let addresses = nodes.iter().map(|node| node.client_addr().to_string()).collect();
     let profile = Profile::new(path, &folder.wanted.cluster, addresses);
     if !path.join(&profile.key).is_file() {
-        authorities.write_client(&profile, "local", Role::Admin)?;
+        authorities.write_client(&profile, CLIENT_NAME, Role::Admin)?;
     }
     profile.save().map_err(internal)
 }

@@ -127,6 +127,11 @@ impl NodeFolder {
         self.config.http_port.map(|port| SocketAddr::new(self.config.advertise, port))
     }
 
+    /// Whether its HTTP port speaks TLS.
+    pub(crate) fn has_https(&self) -> bool {
+        self.config.other.contains_key("http_cert")
+    }
+
     /// Its address for PostgreSQL's clients.
     #[must_use]
     pub fn pg_addr(&self) -> Option<SocketAddr> {

@@ -1,5 +1,6 @@
 //! Starts a new or existing local cluster, and waits until its nodes see each other.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -152,16 +153,18 @@ pub async fn up_in_zones(
     } else {
         Vec::new()
     };
-    start_all(&folder).await
+    start_from(&folder, 0).await
 }
 
-/// Adds nodes to a running cluster, and waits until every node sees every node alive.
+/// Adds nodes to a cluster, and waits until its running nodes see each other. A node that was drained or stopped stays
+/// down, unless no node runs: then this starts them all, like [`up`].
 ///
 /// # Errors
 /// Like [`up`].
 pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
     let folder = Folder::open_locked(path)?;
-    let nodes = folder.nodes()?.len();
+    let existing = folder.nodes()?;
+    let nodes = existing.len();
     if count == 0 || nodes + usize::from(count) > limits::MEMBERS {
         return Err(Error::BadInput(format!(
             "--count {count}: a cluster has at most {} nodes, this one has {nodes}",
@@ -169,7 +172,8 @@ pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
         )));
     }
     let _claims = grow(&folder, count)?;
-    start_all(&folder).await
+    let runs = existing.iter().any(|node| node.process().is_some());
+    start_from(&folder, if runs { nodes } else { 0 }).await
 }
 
 /// Starts one node and waits until it answers; returns whether it was started.
@@ -179,7 +183,7 @@ pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
 pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<bool, Error> {
     let started = node.start()?;
     let cluster = Cluster::from_folder(folder.path())?;
-    let deadline = Instant::now() + time_for(1);
+    let deadline = (Instant::now(), time_for(1));
     while let Err(why) = cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await
     {
         if why.is_refusal() {
@@ -209,40 +213,47 @@ fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Starts all stopped nodes that are not forgotten, and waits until each sees all of them alive.
-async fn start_all(folder: &Folder) -> Result<UpReport, Error> {
-    let (cluster, mut nodes) = (Cluster::from_folder(folder.path())?, folder.nodes()?);
-    nodes.retain(|node| {
-        !node.config.tls.fingerprint_in(node.path()).is_ok_and(|own| cluster.is_barred(own))
-    });
+/// Starts the stopped nodes from a place on, unless they are forgotten. Waits until these, and the earlier ones that
+/// run, see each other alive.
+async fn start_from(folder: &Folder, first: usize) -> Result<UpReport, Error> {
+    let (cluster, mut earlier) = (Cluster::from_folder(folder.path())?, folder.nodes()?);
+    let mut nodes = earlier.split_off(first.min(earlier.len()));
+    for list in [&mut earlier, &mut nodes] {
+        list.retain(|node| {
+            !node.config.tls.fingerprint_in(node.path()).is_ok_and(|own| cluster.is_barred(own))
+        });
+    }
     let mut started = Vec::new();
     for node in &nodes {
         if node.start()? {
             started.push(node.name());
         }
     }
-    let deadline = Instant::now() + time_for(nodes.len());
-    let mut waiting: Vec<&NodeFolder> = nodes.iter().collect();
-    let mut first = None;
-    while let Some(node) = waiting.last() {
+    let deadline = (Instant::now(), time_for(earlier.len() + nodes.len()));
+    let mut views = BTreeMap::new();
+    let running = loop {
+        // An earlier node may end its drain meanwhile.
+        let running =
+            Vec::from_iter(earlier.iter().filter(|node| node.process().is_some()).chain(&nodes));
+        let Some(node) = running.iter().rfind(|node| !views.contains_key(&node.name())) else {
+            break running;
+        };
         match cluster_view(&cluster, node.client_addr()).await {
-            Some(view) if sees_all(&view, &nodes) => {
-                first = Some(view);
-                waiting.pop();
-            }
+            Some(view) if sees_all(&view, &running) => drop(views.insert(node.name(), view)),
             _ => {
                 give_up(deadline, &nodes, "does not see every node alive")?;
                 tokio::time::sleep(ASK_EVERY).await;
             }
         }
-    }
-    let view = first.ok_or_else(|| Error::BadInput("the cluster has no nodes".into()))?;
+    };
+    let view = running.first().and_then(|node| views.remove(&node.name()));
+    let view = view.ok_or_else(|| Error::BadInput("the cluster has no nodes".into()))?;
     // The catalog begins only while all nodes run. This waits for it, and `cortado nodes` says why if it does not come.
     let _ = cluster
-        .ask(nodes[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
+        .ask(running[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
         .await;
     let durability = Durability {
-        nodes: nodes.len() as u16,
+        nodes: running.len() as u16,
         replicas: view.replicas,
         min_copies: view.min_copies,
     };
@@ -256,8 +267,8 @@ async fn cluster_view(cluster: &Cluster, addr: SocketAddr) -> Option<ClusterView
     }
 }
 
-fn sees_all(view: &ClusterView, nodes: &[NodeFolder]) -> bool {
-    let alive = |node: &NodeFolder| {
+fn sees_all(view: &ClusterView, nodes: &[&NodeFolder]) -> bool {
+    let alive = |node: &&NodeFolder| {
         view.members
             .iter()
             .any(|member| member.id == node.name() && member.state != MemberState::Down)
@@ -267,14 +278,18 @@ fn sees_all(view: &ClusterView, nodes: &[NodeFolder]) -> bool {
 
 /// Ends the wait with an error that has the end of the nodes' logs: once the deadline has passed,
 /// or at once if a process has ended.
-fn give_up(deadline: Instant, nodes: &[NodeFolder], what: &str) -> Result<(), Error> {
+fn give_up(
+    (began, limit): (Instant, Duration),
+    nodes: &[NodeFolder],
+    what: &str,
+) -> Result<(), Error> {
     let dead = nodes.iter().find(|node| node.process().is_none());
-    if dead.is_none() && Instant::now() < deadline {
+    if dead.is_none() && began.elapsed() < limit {
         return Ok(());
     }
     let mut message = match dead {
         Some(node) => format!("{} has ended", node.name()),
-        None => format!("after {} s, a node {what}", time_for(nodes.len()).as_secs()),
+        None => format!("after {} s, a node {what}", limit.as_secs()),
     };
     for node in dead.map_or(nodes, std::slice::from_ref) {
         let tail = node.log_tail(LOG_LINES);

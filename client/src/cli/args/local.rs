@@ -63,7 +63,7 @@ pub(in crate::cli) enum LocalCommand {
     Resume(NodeArguments),
     /// Delete a stopped node's data
     WipeDisk(NodeArguments),
-    /// Add nodes
+    /// Add nodes; those that were drained or stopped stay down
     Add {
         #[command(flatten)]
         dir: DirArgument,

@@ -14,6 +14,7 @@ use rustyline::history::FileHistory;
 use rustyline::{Behavior, CompletionType, Config, Editor};
 
 use super::completion::{Completion, command_of};
+use super::shortcuts::statement_for;
 use crate::Error;
 use crate::cli::output;
 use crate::cli::signals::{Interruption, Signals};
@@ -29,6 +30,8 @@ CREATE STREAM usage (…) WITH (time = 'time');    also ALTER STREAM, DROP STREA
 CREATE MATERIALIZED VIEW hourly AS SELECT …;     also DROP MATERIALIZED VIEW and SHOW VIEWS
 COPY (SELECT …) TO 'report.csv';                 also .ndjson and .parquet
 EXPLAIN ANALYZE SELECT …;                        the stages of a query
+\\d                                               tables, streams and views; also \\dt, \\dv and \\dm
+\\d usage                                         the columns of one of them
 quit                                             docs/reference/sql.md describes the language";
 
 type LineEditor = Editor<Completion, FileHistory>;
@@ -75,6 +78,10 @@ impl Prompt {
                 Err(ReadlineError::Eof) => return Ok(Input::End),
                 Err(error) => return Err(failed(error)),
             };
+            if let Some(statement) = statement_for(&text) {
+                self.remember(&text);
+                return Ok(Input::Statements(statement));
+            }
             match command_of(&text).as_deref() {
                 Some("q" | "quit" | "exit") => return Ok(Input::End),
                 Some(_) => output::note(HELP),

@@ -41,9 +41,26 @@ pub(super) async fn show_tables(run: &mut Run<'_>) -> Result<Answer, Error> {
         let row = [name, table.owner].into_iter().chain(counts.map(|count| count.to_string()));
         rows.push(row.map(Some).collect());
     }
+    note_streams(run).await?;
     let texts = ["name", "owner"].map(|name| (name, Type::Text));
     let counts = ["rows", "columns", "bytes", "loads"].map(|name| (name, Type::Int));
     run.show(&[&texts[..], &counts].concat(), rows)
+}
+
+/// Names the streams, which users look for among the tables. They get no rows: scripts take each row for a table.
+async fn note_streams(run: &mut Run<'_>) -> Result<(), Error> {
+    const SHOWN: usize = 10;
+    if run.txn.port().is_none() {
+        return Ok(());
+    }
+    let (_, directory) = run.txn.streams().await?;
+    let names = BTreeSet::from_iter(directory.streams().into_iter().map(|stream| stream.name));
+    if !names.is_empty() {
+        let more = if names.len() > SHOWN { " and others" } else { "" };
+        let names = Vec::from_iter(names.into_iter().take(SHOWN)).join(", ");
+        run.cx.note(&format!("SHOW STREAMS lists the streams: {names}{more}"));
+    }
+    Ok(())
 }
 
 pub(super) fn show_variables(run: &Run<'_>, name: Option<&'static str>) -> Result<Answer, Error> {
