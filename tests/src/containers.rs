@@ -17,6 +17,7 @@ mod proxy;
 mod repository;
 
 pub use healing::Hit;
+pub use image::run_client;
 use nodes::WHOLE;
 pub use nodes::{Containers, State, compose_config, compose_files};
 pub use own_engine::OwnEngine;

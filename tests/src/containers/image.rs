@@ -11,9 +11,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
 
-use super::engine::{docker, run, try_docker};
+use super::engine::{Engine, docker, run, try_docker};
 use super::repository;
-use crate::cluster::{program, programs};
+use crate::cluster::{Turn, program, programs};
 
 /// Builds the image unless it exists, and returns its name. Call it only while holding the turn.
 pub(super) fn ensure() -> String {
@@ -34,6 +34,19 @@ pub(super) fn ensure() -> String {
         }
     }
     image
+}
+
+/// Runs the image's client without a network, and returns its output. `None` without an engine.
+///
+/// # Panics
+/// If it fails.
+#[must_use]
+pub fn run_client(arguments: &[&str]) -> Option<String> {
+    let (_engine, _turn) = (Engine::find()?, Turn::take());
+    Some(docker(
+        &[&["run", "--rm", "--network", "none", "--entrypoint", "/cortado", &ensure()], arguments]
+            .concat(),
+    ))
 }
 
 /// The length of a file and the time of its last change. Hashing the programs' bytes would take seconds.

@@ -74,6 +74,24 @@ fn a_service_outlives_its_reading_process_and_a_pod_gets_new_secrets() {
 }
 
 #[test]
+fn the_disruption_budget_spares_one_of_the_members() {
+    let read =
+        |file| std::fs::read_to_string(repository().join("deploy/kubernetes").join(file)).unwrap();
+    let members = read("members.yaml").matches("kind: StatefulSet").count();
+    let budget = read("disruption-budget.yaml");
+    assert!(budget.contains(&format!("\n  minAvailable: {}\n", members - 1)), "{budget}");
+}
+
+#[test]
+fn the_client_of_the_image_has_room_for_a_large_result() {
+    let Some(rows) = tests::containers::run_client(&["sql", "FROM generate_series(1, 100000)"])
+    else {
+        return;
+    };
+    assert_eq!(rows.lines().last(), Some("100000"));
+}
+
+#[test]
 fn a_node_is_revived_although_other_containers_have_its_labels() {
     let Some(cluster) = Containers::up(3) else { return };
     cluster.run_once("node-2");
