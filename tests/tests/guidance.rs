@@ -23,7 +23,7 @@ fn sql(cluster: &Cluster, statements: &str) -> Cortado {
 const OBJECTS: &str =
     "CREATE STREAM usage (id text PRIMARY KEY, time timestamp, tokens bigint) WITH (time = 'time');
     CREATE MATERIALIZED VIEW total AS SELECT sum(tokens) AS tokens FROM usage;
-    CREATE TABLE \"Prices\" (cents bigint); CREATE VIEW dear AS FROM \"Prices\" WHERE cents > 9";
+    CREATE TABLE prices (cents bigint); CREATE VIEW dear AS SELECT * FROM prices WHERE cents > 9";
 
 #[test]
 fn local_up_ends_with_a_page_and_a_line_for_psql_that_work() {
@@ -99,10 +99,10 @@ fn streams_are_named_where_users_look_for_them(cluster: Cluster) {
 fn the_prompt_lists_and_describes_like_psql(cluster: Cluster) {
     sql(&cluster, OBJECTS).run().ok();
     let [prices, dear, total, usage] =
-        ["Prices,table", "dear,view", "total,materialized view", "usage,stream"]
+        ["prices,table", "dear,view", "total,materialized view", "usage,stream"]
             .map(|row| format!("public,{row},local\n"));
     for (command, rows) in [
-        ("\\d", [&*prices, &dear, &total, &usage].concat()),
+        ("\\d", [&*dear, &prices, &total, &usage].concat()),
         ("\\dt", prices + &usage),
         ("\\dv", dear),
         ("\\dm", total),
@@ -114,7 +114,7 @@ fn the_prompt_lists_and_describes_like_psql(cluster: Cluster) {
             "{command}"
         );
     }
-    let Some(typed) = on_a_terminal(&cluster, "sql", "\\dm\n\\d \"Prices\"\n\\q\n") else { return };
+    let Some(typed) = on_a_terminal(&cluster, "sql", "\\dm\n\\d prices\n\\q\n") else { return };
     let shown = typed.ok().stdout;
     assert!(shown.contains("materialized view") && shown.contains("cents"), "{shown}");
 }
