@@ -226,6 +226,11 @@ fn a_result_of_many_chunks_arrives_whole_or_says_that_it_is_a_part(cluster: Clus
     assert_eq!(part["rows"].as_array().unwrap().len(), 2);
     assert_eq!(json!([part["row_count"], part["truncated"]]), json!([30_000, true]));
     assert_eq!(alice.post("?max_rows=2", "text/csv", all).status, 400);
+
+    let formulas = "SELECT -n - 1 AS \"-\", '=' || t AS t FROM 'may/long.csv' ORDER BY n";
+    let rows: String = (0..30_000).map(|n| format!("-{},\"'=a,{n:0100}\"\n", n + 1)).collect();
+    assert!(alice.post("?spreadsheet=true", "text/csv", formulas).body == format!("'-,t\n{rows}"));
+    assert_eq!(alice.post("?spreadsheet=true", "*/*", formulas).status, 400);
 }
 
 #[test]

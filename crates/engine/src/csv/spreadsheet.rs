@@ -50,8 +50,13 @@ impl FormulaGuard {
     #[must_use]
     pub fn of_output(plan: &Plan, output: &str) -> Option<Self> {
         let columns = plan.columns_of(output);
-        (!columns.is_empty())
-            .then(|| Self::new(columns.iter().map(|(_, column)| column.ty == Type::Text).collect()))
+        (!columns.is_empty()).then(|| Self::of_types(columns.iter().map(|(_, column)| column.ty)))
+    }
+
+    /// For columns of these types. Intervals, JSON and arrays are texts to a spreadsheet.
+    #[must_use]
+    pub fn of_types(types: impl IntoIterator<Item = Type>) -> Self {
+        Self::new(types.into_iter().map(|ty| ty == Type::Text || ty.is_compound()).collect())
     }
 
     /// How many cells got an apostrophe so far.

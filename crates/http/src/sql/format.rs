@@ -10,6 +10,8 @@ use crate::answer::Refused;
 pub(super) enum Format {
     Json,
     Csv,
+    /// CSV in which no text is a formula.
+    Spreadsheet,
     Ndjson,
 }
 
@@ -32,6 +34,16 @@ impl Format {
         })
     }
 
+    /// The same for a spreadsheet, which only reads CSV.
+    pub(super) fn for_spreadsheets(self) -> Result<Self, Refused> {
+        match self {
+            Self::Csv | Self::Spreadsheet => Ok(Self::Spreadsheet),
+            Self::Json | Self::Ndjson => {
+                Err(Refused::bad("spreadsheet=true is for CSV: send `Accept: text/csv`"))
+            }
+        }
+    }
+
     fn best(accept: &str) -> Option<Self> {
         let accept = if accept.trim().is_empty() { "*/*" } else { accept };
         let rated = NAMES.iter().filter_map(|(name, format)| {
@@ -45,7 +57,7 @@ impl Format {
     pub(super) const fn content_type(self) -> &'static str {
         match self {
             Self::Json => "application/json",
-            Self::Csv => "text/csv; charset=utf-8",
+            Self::Csv | Self::Spreadsheet => "text/csv; charset=utf-8",
             Self::Ndjson => "application/x-ndjson",
         }
     }

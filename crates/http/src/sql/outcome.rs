@@ -1,11 +1,12 @@
 //! The response to statements that have run.
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
 use cortado_engine::Type;
+use cortado_engine::csv::FormulaGuard;
 use cortado_sdk::Error;
 use cortado_session::{Answer, JsonRows, Rows, Stage, type_name};
 use serde::Serialize;
@@ -138,6 +139,10 @@ impl Outcome {
         let report = rows.report();
         match format {
             Format::Csv => io::copy(&mut report.open()?, out).map(drop).map_err(failed)?,
+            Format::Spreadsheet => {
+                let guard = FormulaGuard::of_types(rows.columns.iter().map(|(_, ty)| *ty));
+                copy_guarded(report.open()?, guard, out).map_err(failed)?;
+            }
             Format::Ndjson => JsonRows::of(&report)?.write_objects(out, to)?,
             Format::Json => {
                 let column = |(name, ty)| SqlColumn { name, r#type: type_name(ty) };
@@ -153,4 +158,20 @@ impl Outcome {
         }
         out.flush().map_err(failed)
     }
+}
+
+/// Copies CSV through a guard, a piece at a time.
+fn copy_guarded(
+    mut csv: impl Read,
+    mut guard: FormulaGuard,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let (mut piece, mut safe) = (Vec::new(), Vec::new());
+    while csv.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut piece)? > 0 {
+        guard.push(&piece, &mut safe);
+        out.write_all(&safe)?;
+        piece.clear();
+        safe.clear();
+    }
+    Ok(())
 }

@@ -31,6 +31,8 @@ pub(crate) struct Choices {
     pub(super) max_rows: Option<u16>,
     /// With `false` the cluster keeps no result, and a query or a small insert gets no `job`. That is much faster.
     pub(super) keep: Option<bool>,
+    /// For CSV: puts an apostrophe before each text that a spreadsheet would run as a formula.
+    pub(super) spreadsheet: Option<bool>,
 }
 
 /// Statements with their parameters.

@@ -68,7 +68,10 @@ pub(crate) async fn sql(
     let (text, permit) = received.inspect_err(|_| body::drop_meanwhile(body))?;
     let permit = Arc::new(permit);
     let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
-    let format = Format::accepted(&headers)?;
+    let mut format = Format::accepted(&headers)?;
+    if choices.spreadsheet == Some(true) {
+        format = format.for_spreadsheets()?;
+    }
     if choices.max_rows.is_some() && format != Format::Json {
         return Err(Refused::bad(
             "max_rows is for JSON, which can say that rows are left out; use LIMIT",
