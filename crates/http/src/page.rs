@@ -30,12 +30,17 @@ static FILES: LazyLock<Vec<(&str, Answer)>> = LazyLock::new(|| {
         (name, Answer::new(kind, Bytes::from_static(text.as_bytes())))
     };
     files![
+        "access.js",
         "alerts.js",
         "api.js",
+        "behind.js",
         "catalog.js",
         "chart.js",
         "cluster.js",
+        "csv.js",
+        "disks.js",
         "dom.js",
+        "drill.js",
         "events.js",
         "feed.js",
         "format.js",
@@ -44,8 +49,11 @@ static FILES: LazyLock<Vec<(&str, Answer)>> = LazyLock::new(|| {
         "jobs.js",
         "letters.js",
         "main.js",
+        "meter.js",
         "metrics.js",
+        "objects.js",
         "page.css",
+        "period.js",
         "plot.js",
         "progress.js",
         "publishers.js",
@@ -61,8 +69,10 @@ static FILES: LazyLock<Vec<(&str, Answer)>> = LazyLock::new(|| {
         "theme.js",
         "timeline.js",
         "token.js",
-        "views.js",
+        "totals.js",
+        "usage.js",
         "windows.js",
+        "words.js",
     ]
     .map(answer)
     .into()

@@ -77,5 +77,5 @@ fn each_file_of_the_page_is_served() {
         assert!(name == "index.html" || super::page::has(&name), "{name} is not served");
         bytes += entry.metadata().unwrap().len();
     }
-    assert!(bytes <= 165_000, "the page has {bytes} bytes");
+    assert!(bytes <= 235_000, "the page has {bytes} bytes");
 }

@@ -1,5 +1,7 @@
 //! The live page in a real browser.
 
+mod usage;
+
 use serde_json::json;
 use tests::browser::Browser;
 use tests::cluster::{Cluster, Coffee, Shape, case_line, job_id, short_windows, wait_for};
@@ -54,6 +56,35 @@ fn check_access(browser: &Browser, views: &[&str]) {
             assert_eq!(found, json!([]), "{view}, {theme}: {found:#}");
         }
     }
+}
+
+/// Waits until the visible elements of a selector have these texts, which `|` separates.
+fn shows(browser: &Browser, selector: &str, texts: &str) {
+    let all = format!("[...document.querySelectorAll('{selector}')]");
+    let visible = format!("{all}.filter((of) => of.checkVisibility())");
+    let joined = format!("{visible}.map((of) => of.textContent).join('|')");
+    let what = format!("{selector} to show {texts}");
+    browser.wait_until(&what, 40, &format!("{joined} === {}", json!(texts)));
+}
+
+fn click(browser: &Browser, selector: &str) {
+    let _ = browser.run(&format!("document.querySelector('{selector}').click()"));
+}
+
+/// Gives a field a value, as a reader does.
+fn choose(browser: &Browser, id: &str, value: &str) {
+    let _ = browser.run(&format!(
+        "const field = document.getElementById('{id}');
+         field.focus();
+         field.value = {};
+         for (const name of ['input', 'change']) field.dispatchEvent(new Event(name));",
+        json!(value)
+    ));
+}
+
+fn sign_in(browser: &Browser, token: &str) {
+    choose(browser, "token", token);
+    let _ = browser.run("document.getElementById('token-form').requestSubmit()");
 }
 
 fn saw(state: &str) -> String {
@@ -167,6 +198,9 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
         let shown = format!("[data-window=\"{start}\"][data-total=\"{total}\"]");
         browser.wait_until(&shown, 20, &format!("document.querySelector('{shown}')"));
     }
+    let period =
+        "/^events, .*2026.* to .*2026/.test(document.getElementById('legend-title').textContent)";
+    browser.wait_until("the period of the legend's totals", 20, period);
     browser.wait_until("an alert", 20, "document.querySelector('[data-alert]')");
     browser.wait_until("a dead letter", 20, "document.querySelector('[data-reason]')");
     check_access(&browser, &["events"]);
@@ -208,19 +242,13 @@ fn a_page_asks_for_a_token_and_shows_all_with_it() {
     let http = cluster.http("node-1");
     assert_eq!(http.get("/api/v1/nodes").status, 401);
     assert_eq!(http.get("/healthz").status, 200);
-    let shown = |token: &str| {
-        format!(
-            "document.getElementById('token').value = '{token}';
-             document.getElementById('token-form').requestSubmit();"
-        )
-    };
     browser.open(&format!("http://{}/#events", http.addr()));
     let asks = "!document.getElementById('token-form').hidden";
     browser.wait_until("the page to ask", 20, asks);
-    let _ = browser.run(&shown("cortado_00_00"));
+    sign_in(&browser, "cortado_00_00");
     let unknown = "document.getElementById('banner')?.textContent.includes('not known here')";
     browser.wait_until("the page to say that this is no token", 20, unknown);
-    let _ = browser.run(&shown(&format!(" Bearer {token} ")));
+    sign_in(&browser, &format!(" Bearer {token} "));
     let alive = "document.getElementById('health-text')?.textContent.startsWith('3 of 3')";
     browser.wait_until("three nodes", 20, &format!("{alive} && !({asks})"));
     let lines: Vec<_> = (0..20).map(|n| case_line(n, n * 250, "norte")).collect();
@@ -288,18 +316,14 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
     browser.open(&format!("http://{}/#query", cluster.http("node-1").addr()));
     run_query(&browser, "SELECT 1", "failed");
     assert_eq!(all("#token-form", "hidden"), json!([false]));
-    let _ = browser.run(&format!(
-        "document.getElementById('token').value = '{}';
-         document.getElementById('token-form').requestSubmit();",
-        cluster.token("alice", "client")
-    ));
+    sign_in(&browser, &cluster.token("alice", "client"));
     let create = "CREATE TABLE sales (shop text, paid decimal(9, 2));
                   INSERT INTO sales VALUES ('<img src=x>', 3), ('', -1), (NULL, 1.5)";
     run_query(&browser, create, "done");
     browser.wait_until(
         "the table",
         20,
-        "document.getElementById('catalog')?.textContent === 'sales3 rows'",
+        "document.getElementById('catalog')?.textContent === 'Tablessales3 rows'",
     );
 
     run_query(&browser, "SELECT\n '😀', payd FROM sales", "failed");
@@ -340,32 +364,52 @@ fn a_query_shows_its_rows_as_text_with_a_chart_and_can_be_cancelled() {
 }
 
 #[test]
+fn the_disks_are_shown_and_a_slow_answer_is_explained() {
+    let cluster = Cluster::up(2);
+    let Some(browser) = Browser::start(&cluster) else { return };
+    cluster.restart_with("node-2", "disk_reserve_mib = 100000000");
+    let http = cluster.http("node-1");
+    browser.open(&format!("http://{}/", http.addr()));
+    shows(
+        &browser,
+        "#disks th, #disks .reason",
+        "node-1|node-2|at its reserve: it takes no new batch",
+    );
+    let metrics = http.get("/metrics").body;
+    let size = metrics.lines().find_map(|line| line.strip_prefix("cortado_disk_size_bytes "));
+    let size = browser.run_until_done(&format!(
+        "import('/page/format.js').then(({{ bytes }}) => done(bytes({})))",
+        size.unwrap()
+    ));
+    let size = size.as_str().unwrap();
+    shows(&browser, "#disks td:nth-child(5)", &format!("{size}|{size}"));
+    shows(&browser, "#disks td:nth-child(6)", "268.4 MB|104.9 TB");
+
+    let _ = browser.run(
+        "const send = window.fetch;
+         const never = (signal) => new Promise((_, fail) => { signal.onabort = () => fail(signal.reason); });
+         window.fetch = (url, request) => (url.endsWith('/jobs') ? never(request.signal) : send(url, request));",
+    );
+    click(&browser, "#tab-jobs");
+    shows(&browser, "#jobs-count", "The list is not up to date: the node takes too long to answer");
+    check_console(&browser);
+}
+
+#[test]
 fn views_are_charted_with_their_largest_keys_and_a_search() {
     let cluster = Cluster::up(1);
     let Some(browser) = Browser::start(&cluster) else { return };
     let sql = |text: &str| drop(cluster.cortado(&["sql", text]).run().ok());
-    let shows = |selector: &str, texts: &str| {
-        let all = format!("[...document.querySelectorAll('{selector}')]");
-        let visible = format!("{all}.filter((of) => of.checkVisibility())");
-        let joined = format!("{visible}.map((of) => of.textContent).join('|')");
-        browser.wait_until(texts, 40, &format!("{joined} === {}", json!(texts)));
-    };
-    let choose = |field: &str, value: &str| {
-        let _ = browser.run(&format!(
-            "const field = document.getElementById('sums-{field}');
-             field.value = {};
-             for (const name of ['input', 'change']) field.dispatchEvent(new Event(name));",
-            json!(value)
-        ));
-    };
+    let shows = |selector: &str, texts: &str| shows(&browser, selector, texts);
+    let choose = |field: &str, value: &str| choose(&browser, &format!("usage-{field}"), value);
     let sale = |id: u8, shop: &str, paid: f64| {
         json!({ "id": id, "time": "2025-03-01T10:30:00Z", "shop": shop, "paid": paid }).to_string()
     };
     sql("CREATE STREAM events (id text, time timestamp, shop text, paid decimal(9, 2), PRIMARY KEY (id))
          WITH (time = 'time')");
     browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
-    shows("h2", "Views|Publishers|Dead letters");
-    shows("#sums-note", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
+    shows("h2", "Totals and charts|Publishers|Dead letters");
+    shows("#no-views", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
 
     sql(r#"CREATE MATERIALIZED VIEW hourly AS
            SELECT date_trunc('hour', time) AS hour, shop AS "a ""shop""", sum(paid) AS paid, count(*) AS sales,
@@ -376,24 +420,30 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     let sales = (1..=9).map(|n| sale(n, &format!("s{n}"), n.into()));
     let refund = sale(10, "<b>'", -20.25);
     cluster.publish_lines("first", &sales.chain([refund]).collect::<Vec<_>>());
-    shows("#matrix-title", "2025-03-01 10:00: 24.75 paid");
-    shows("#matrix tbody th", "<b>'|s3|s4|s5|s6|s7|s8|s9|all others");
-    shows("#matrix td", "-20.25|3|4|5|6|7|8|9|3");
+    shows("#stream-views a", "hourly|totals|events");
     check_access(&browser, &["events"]);
+    click(&browser, "#stream-views a");
+    shows("#usage-matrix-title", "2025-03-01: 24.75 paid");
+    click(&browser, "#usage-zoom");
+    shows("#usage-matrix-title", "2025-03-01 10:00: 24.75 paid");
+    shows("#usage-matrix tbody th", "<b>'|s3|s4|s5|s6|s7|s8|s9|all others");
+    shows("#usage-matrix td", "-20.25|3.00|4.00|5.00|6.00|7.00|8.00|9.00|3.00");
 
-    choose("search", "<b>'");
-    shows("#matrix td", "-20.25");
-    choose("search", "s1");
+    choose("customer", "<b>'");
+    shows("#usage-matrix td", "-20.25");
+    choose("customer", "s1");
+    shows("#usage-matrix td", "1.00");
     choose("value", "sales");
-    shows("#matrix tr > *", "a \"shop\"|sales|s1|1");
+    shows("#usage-matrix-title", "2025-03-01 10:00: 1 sales");
     cluster.publish_lines("second", &[sale(11, "s1", 0.5)]);
-    shows("#matrix td", "2");
-    choose("search", "");
-    choose("value", "mean");
-    shows("#matrix tr > *", "a \"shop\"|mean|s9|9");
+    shows("#usage-matrix td", "2");
+    choose("customer", "");
+    shows("#usage-matrix-title", "2025-03-01 10:00: 11 sales");
+    choose("value", "greatest mean");
+    shows("#usage-matrix td", "9.00000000");
 
-    choose("view", "totals");
-    shows("#sums-largest span, #matrix td", "false|45.50|true|-20.25");
+    choose("source", "totals");
+    shows("#usage-table tbody tr > *, #usage-matrix td", "false|45.50|true|-20.25");
 
     let _ = browser.run("document.getElementById('tab-cluster').click()");
     shows("#work td.n", "64|64|64");

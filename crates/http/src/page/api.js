@@ -2,7 +2,9 @@
 
 import { headersOf, wantToken } from './token.js';
 
+/** How long a node may take to show that it lives, and for any other answer. */
 const TIMEOUT_MS = 1500;
+const PATIENCE_MS = 10_000;
 const RETURN_MS = 10_000;
 const KEPT = 'cortado-members';
 
@@ -12,6 +14,8 @@ let failures = 0;
 let triedHome = 0;
 /** Why the asked node wants a token, if it does. */
 let refused = null;
+/** Whether it knows the token, and does not show it the members. */
+let isForbidden = false;
 /** Members by id: the address of their pages, and whether they were alive. */
 let members = new Map();
 /** Origins that the page's policy allows: those of its first answer. Others would be refused. */
@@ -33,6 +37,7 @@ addEventListener('securitypolicyviolation', (event) => {
 
 export const baseUrl = (path) => (base === home ? path : base + path);
 export const whyRefused = () => refused;
+export const isKeptFromNodes = () => isForbidden;
 export const isAway = () => base !== home;
 export const nameOf = (origin) => names.get(origin) ?? null;
 export const homeName = () => names.get(home) ?? 'the node of this page';
@@ -40,20 +45,34 @@ export const homeName = () => names.get(home) ?? 'the node of this page';
 /** Calls `listener` when another node is asked from now on. */
 export const onBase = (listener) => listeners.push(listener);
 
-async function fetched(origin, path, accept, signal) {
-  const url = origin === home ? path : origin + path;
-  const limit = AbortSignal.timeout(path.includes('/results/') || path.endsWith('/rejects') ? 10_000 : TIMEOUT_MS);
-  const either = signal && AbortSignal.any ? AbortSignal.any([signal, limit]) : limit;
-  const answer = await fetch(url, { headers: headersOf(accept), cache: 'no-cache', signal: either });
-  const body = await answer.text();
-  if (answer.ok) return body;
-  let why = `${answer.status} ${answer.statusText}`;
+/** The browser's own words for a failed request mean nothing to a reader. */
+function explained(error) {
+  if (error.name === 'TimeoutError') return new Error('the node takes too long to answer');
+  return error instanceof TypeError ? new Error('the connection to the node has failed') : error;
+}
+
+/** Reads the body of a successful answer, as `text` or as a `blob`. An error has the `status` and the fields of the node's problem. */
+export async function bodyOf(url, request, form = 'text') {
+  let [answer, body] = [];
   try {
-    why = JSON.parse(body).error ?? why;
+    answer = await fetch(url, request);
+    body = await answer[answer.ok ? form : 'text']();
+  } catch (error) {
+    throw explained(request.signal?.reason ?? error);
+  }
+  if (answer.ok) return body;
+  let problem = {};
+  try {
+    problem = JSON.parse(body);
   } catch {
     // The answer was not the node's own.
   }
-  throw Object.assign(new Error(why), { status: answer.status });
+  throw Object.assign(new Error(problem?.error ?? `${answer.status} ${answer.statusText}`), problem, { status: answer.status });
+}
+
+function fetched(origin, path, accept) {
+  const signal = AbortSignal.timeout(path === '/api/v1/nodes' ? TIMEOUT_MS : PATIENCE_MS);
+  return bodyOf(origin === home ? path : origin + path, { headers: headersOf(accept), cache: 'no-cache', signal });
 }
 
 /** The JSON of a path. While the answer is the same text, it is the same object. */
@@ -79,6 +98,9 @@ export async function rows(path) {
 export async function askMember(origin, path) {
   return JSON.parse(await fetched(origin, path, 'application/json'));
 }
+
+/** A member's own metrics, as text. */
+export const metricsOf = (origin) => fetched(origin, '/metrics', 'text/plain');
 
 /** Where a member's own log can be read, or null if the page may not ask there. */
 export function originOf(member) {
@@ -108,17 +130,21 @@ async function cluster(origin) {
     return view;
   } catch (error) {
     if (origin === base && error.status === 401) refused = error.message;
+    if (origin === base && error.status === 403) isForbidden = true;
     throw error;
   }
 }
 
-/** A result, for which the reader may need a token. */
-export async function download(path, name) {
-  const answer = await fetch(baseUrl(path), { headers: headersOf('*/*') });
-  if (!answer.ok) throw new Error(`${answer.status} ${answer.statusText}`);
-  const url = URL.createObjectURL(await answer.blob());
+/** Hands a file to the browser's downloads. */
+export function save(blob, name) {
+  const url = URL.createObjectURL(blob);
   Object.assign(document.createElement('a'), { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
+}
+
+/** A result, for which the reader may need a token. */
+export async function download(path, name) {
+  save(await bodyOf(baseUrl(path), { headers: headersOf('*/*') }, 'blob'), name);
 }
 
 function move(origin) {
@@ -150,7 +176,7 @@ async function elsewhere() {
 
 /** The cluster, as the asked node or, after two failures, another one sees it. Null if none answers. */
 export async function nodes() {
-  refused = null;
+  [refused, isForbidden] = [null, false];
   const view = await anyNode();
   if (view) refused = null;
   wantToken(refused !== null);
@@ -176,7 +202,7 @@ async function anyNode() {
       failures = 0;
       return view;
     } catch {
-      if (refused !== null) return null; // It answers; others ask for the same.
+      if (refused !== null || isForbidden) return null; // It answers; others ask for the same.
       failures += 1;
       if (failures < 2) await new Promise((wake) => setTimeout(wake, 250));
     }

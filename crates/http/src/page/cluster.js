@@ -1,6 +1,7 @@
 // The view of the cluster: members, ring, moves, and what happened.
 
 import { ask } from './api.js';
+import { askDisks, showDisks } from './disks.js';
 import { byId, cells, el, hide, keyed, row, set, soon, style, text } from './dom.js';
 import { count, list, number } from './format.js';
 import { gather, tell } from './happenings.js';
@@ -127,6 +128,7 @@ function draw() {
   attention();
   drawMoves();
   drawWork();
+  showDisks(view);
   showTimeline(view);
   if (!ring) return;
   const chosen = near ?? pinned;
@@ -173,6 +175,7 @@ export const cluster = {
   async round(found) {
     const asked = ask('/api/v1/ring').then(take, () => {});
     gather(found, () => soon(draw));
+    askDisks(found, () => soon(draw));
     await asked;
     soon(draw);
   },

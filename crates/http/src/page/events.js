@@ -1,8 +1,9 @@
 // The view of events: chooses a stream, asks for its state, and hands it to the parts that show it.
 
+import { isMember } from './access.js';
 import { ask } from './api.js';
 import { showAlerts } from './alerts.js';
-import { drawChart, startChart } from './chart.js';
+import { Chart } from './chart.js';
 import { byId, el, hide, keyed, options, soon, text } from './dom.js';
 import { Feed, firstOf, kindOf } from './feed.js';
 import { decimal, number } from './format.js';
@@ -10,14 +11,14 @@ import { showLetters, startLetters } from './letters.js';
 import { loadMetrics, showMetrics, startMetrics } from './metrics.js';
 import { showPublishers } from './publishers.js';
 import { goTo, place } from './tabs.js';
-import { ViewChart } from './views.js';
 import { showWindows } from './windows.js';
 
 /** Null until a node has listed them. */
 let streams = null;
 let feed = null;
-/** The chart of the views, if the stream was made by SQL. */
+/** The names of its views, if the stream was made by SQL. */
 let views = null;
+let chart = null;
 let job = null;
 let status = null;
 let problem = '';
@@ -50,6 +51,7 @@ function drawTiles() {
 function state() {
   if (problem) return problem;
   if (!streams) return 'Asking for the streams.';
+  if (!feed && isMember()) return 'No stream is granted to this token. Usage shows the views that are.';
   if (!feed) return 'No stream yet. CREATE STREAM or cortado events start makes one.';
   if (!status) return 'Asking for its state.';
   const what = status.ended ? 'has ended' : status.stopping ? 'is to end' : 'runs';
@@ -57,15 +59,21 @@ function state() {
   return `The stream ${what}; ${status.coordinator} coordinates it.${windows}`;
 }
 
+function drawViews() {
+  keyed(byId('stream-views'), [...views, feed.stream], (name) => name,
+    (name) => el('li', {}, el('a', { href: `#usage/${encodeURIComponent(name)}` }, name)), () => {});
+  hide(byId('no-views'), views.length > 0);
+}
+
 function draw() {
   if (byId('view-events').hidden) return;
   text(byId('stream-state'), state());
   drawTiles();
+  hide(byId('stream-body'), !feed);
   if (!feed) return;
   for (const part of document.querySelectorAll('[data-plan]')) hide(part, part.dataset.plan !== (views ? 'sql' : 'toml'));
-  hide(byId('chart-body'), views !== null && !views.hasWindow());
-  if (views) views.draw();
-  else drawChart(feed.series());
+  if (views) drawViews();
+  else chart.draw(feed.series());
   showWindows(feed);
   showPublishers(feed, status);
   showAlerts(feed);
@@ -75,12 +83,14 @@ function draw() {
 
 const changed = () => soon(draw);
 
+/** The list has a view's name without the owner of its stream. */
+const viewsOf = ({ stream, views }) => views?.map((view) => stream.replace(/[^:]*$/, () => view)) ?? null;
+
 function choose(name, output = null) {
   const stream = streams.find((one) => one.stream === name);
   if (!stream) return;
   feed?.leave();
-  views?.close();
-  views = stream.views ? new ViewChart(name, changed) : null;
+  views = viewsOf(stream);
   job = stream.job;
   const outputs = stream.outputs.filter((one) => !views || kindOf(one) === 'dead');
   const windows = outputs.filter((one) => kindOf(one) === 'window');
@@ -91,13 +101,20 @@ function choose(name, output = null) {
   options(byId('output'), windows);
   if (own) byId('output').value = own;
   byId('stream').value = name;
-  goTo('events', name);
+  if (place().view === 'events') goTo('events', name);
   if (!byId('view-events').hidden && !document.hidden) feed.enter();
   changed();
 }
 
+function forget() {
+  feed?.leave();
+  [feed, views, job, status] = [null, null, null, null];
+}
+
 async function learn() {
-  streams = await ask('/api/v1/streams');
+  // A grant on a view lists its stream, but does not open it.
+  const isOpen = ({ outputs, views }) => !views || outputs.some((output) => kindOf(output) === 'dead');
+  streams = (await ask('/api/v1/streams')).filter(isOpen);
   options(byId('stream'), streams.map(({ stream }) => stream));
   const here = place();
   const wanted = here.view === 'events' ? here.what : '';
@@ -105,11 +122,13 @@ async function learn() {
   const name = [wanted, feed?.stream, 'events'].find((one) => names.includes(one)) ?? names[0];
   // A stream that was dropped and created again has another job.
   if (name && streams[names.indexOf(name)].job !== job) choose(name);
+  else if (name) views = viewsOf(streams[names.indexOf(name)]) ?? views;
+  else forget();
 }
 
 export const events = {
   start() {
-    startChart(changed);
+    chart = new Chart('', changed);
     startLetters(changed);
     startMetrics(changed);
     byId('stream').addEventListener('change', (event) => choose(event.target.value));
@@ -123,6 +142,12 @@ export const events = {
     changed();
   },
   leave: () => feed?.leave(),
+  reset() {
+    forget();
+    streams = null;
+    options(byId('stream'), []);
+    changed();
+  },
   moved: () => feed?.moved(),
   async round() {
     try {
@@ -131,7 +156,7 @@ export const events = {
       const mine = feed;
       if (mine) {
         const asked = ask(`/api/v1/streams/${encodeURIComponent(mine.stream)}/status`);
-        const [found] = await Promise.all([asked, mine.round(), views ? views.round() : loadMetrics(mine)]);
+        const [found] = await Promise.all([asked, mine.round(), views ? null : loadMetrics(mine)]);
         if (mine === feed) {
           status = found;
           measure(found.events.received);

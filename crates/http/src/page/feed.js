@@ -2,7 +2,7 @@
 // that a page holds one connection for itself: browsers open six to a node, for all its pages together.
 
 import { ask, baseUrl, rows } from './api.js';
-import { time } from './format.js';
+import { dateTime, time } from './format.js';
 import { Source } from './source.js';
 import { countsOf, dimensionNames, totalOf } from './stats.js';
 
@@ -141,12 +141,13 @@ export class Feed {
     return this.inOrder;
   }
 
-  /** The windows for `drawChart`. */
+  /** The windows for the chart. */
   series() {
     const windows = this.sorted();
     const levels = windows.length ? dimensionNames(windows.at(-1).row) : [];
     return {
       id: this, title: 'Events in each window', unit: 'events', empty: 'No window has been closed yet.',
+      period: (shown) => `${dateTime(shown[0].ms)} to ${dateTime(shown.at(-1).end)}`,
       windows, levels, dimensions: levels, dimension: this.dimension, split: (at) => (this.dimension = at),
     };
   }

@@ -19,6 +19,14 @@ export const compact = (value) => (value && Math.abs(value) < 0.001 ? tiny : sho
 export const decimal = (value) => (Number.isFinite(value) ? tenth.format(value) : '–');
 export const percent = (value) => (Number.isFinite(value) ? percents.format(value) : '–');
 
+const point = tenth.formatToParts(0.5).find(({ type }) => type === 'decimal').value;
+
+/** A number of a result, which is a text, with all its digits. Only thousands get the reader's separator. */
+export function exactly(value) {
+  const [, sign, units, fraction] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(value) ?? [];
+  return units ? `${sign}${whole.format(BigInt(units))}${fraction ? point + fraction : ''}` : value ?? '–';
+}
+
 export function probability(value) {
   if (!Number.isFinite(value)) return '–';
   if (value < 1e-300) return `< ${tiny.format(1e-300)}`;

@@ -1,18 +1,20 @@
 // Starts the page: asks for the cluster once a second, shows the header, and wakes the open view.
 
-import { homeName, isAway, nodes, onBase, whyRefused } from './api.js';
+import { isDerived, learnAccess, mayOpen, tokenNow } from './access.js';
+import { homeName, isAway, isKeptFromNodes, nodes, onBase, whyRefused } from './api.js';
 import { cluster, showCluster } from './cluster.js';
-import { byId, set, soon, text } from './dom.js';
+import { byId, hide, set, soon, text } from './dom.js';
 import { events } from './events.js';
 import { list, number, time } from './format.js';
 import { jobs } from './jobs.js';
 import { query } from './query.js';
-import { startTabs } from './tabs.js';
+import { offerTabs, startTabs } from './tabs.js';
 import { startTheme } from './theme.js';
 import { hasToken, startToken } from './token.js';
+import { usage } from './usage.js';
 
 const ROUND_MS = 1000;
-const views = { cluster, jobs, events, query };
+const views = { cluster, jobs, events, usage, query };
 
 let open = 'cluster';
 let view = null;
@@ -20,6 +22,8 @@ let lastMs = 0;
 let timer = 0;
 let running = false;
 let backUntil = 0;
+/** The views that wait for an answer. */
+const asking = new Set();
 
 /** What the cluster's state means for data, in one sentence. */
 function health(of) {
@@ -43,6 +47,7 @@ function health(of) {
 const GLYPHS = { good: '●', warn: '▲', bad: '✕', unknown: '○' };
 
 function showHeader() {
+  for (const id of ['health', 'answered-by']) hide(byId(id), isDerived());
   if (!view) return;
   const { level, say } = health(view);
   const line = byId('health');
@@ -83,23 +88,35 @@ async function round() {
   running = true;
   clearTimeout(timer);
   const began = performance.now();
-  const found = await nodes();
+  const token = tokenNow();
+  const found = isDerived() ? null : await nodes();
+  const isAnswered = found !== null || isDerived() || isKeptFromNodes();
   if (found) {
     view = found;
     lastMs = Date.now();
-    soon(showHeader);
     showCluster(view);
   }
-  soon(() => showBanner(found !== null));
-  if (found) await views[open].round(view);
+  soon(() => showBanner(isAnswered));
+  if (isAnswered && await learnAccess(token, !found)) {
+    offerTabs(mayOpen);
+    // A slow answer must not keep the page from seeing that its node is gone.
+    const name = open;
+    if (!asking.has(name)) {
+      asking.add(name);
+      Promise.resolve(views[name].round(view)).finally(() => asking.delete(name));
+    }
+  }
+  soon(showHeader);
   running = false;
   // While nobody answers, asking all members each second would only fill the browser's log.
-  const pause = found ? ROUND_MS : 3 * ROUND_MS;
+  const pause = isAnswered ? ROUND_MS : 3 * ROUND_MS;
   if (!document.hidden) timer = setTimeout(round, Math.max(100, pause - (performance.now() - began)));
 }
 
 startTheme();
 startToken(() => {
+  // What another token was shown must go.
+  for (const each of Object.values(views)) each.reset?.();
   clearTimeout(timer);
   round();
 });

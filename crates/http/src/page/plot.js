@@ -2,7 +2,7 @@
 
 import { byId, el, hide, style, text } from './dom.js';
 import { number } from './format.js';
-import { isNumber, spelled } from './sql.js';
+import { isNumber } from './sql.js';
 
 const BARS = 100;
 const [labels, values] = [byId('plot-label'), byId('plot-value')];
@@ -10,7 +10,7 @@ const [labels, values] = [byId('plot-label'), byId('plot-value')];
 let shown = null;
 
 /** Fills a list with bars. Each row has a label and a number, both as text. */
-export function drawPlot(list, rows) {
+function drawPlot(list, rows) {
   const numbers = rows.map(([, value]) => Number(value) || 0);
   const [low, high] = [Math.min(0, ...numbers), Math.max(0, ...numbers)];
   const share = (length) => `${100 * (length / (high - low || 1))}%`;
@@ -23,7 +23,7 @@ export function drawPlot(list, rows) {
 }
 
 function draw() {
-  const texts = (row) => [labels, values].map((of) => spelled(row[of.value], shown.columns[of.value]));
+  const texts = (row) => [labels, values].map((of) => row[of.value] ?? 'NULL');
   drawPlot(byId('plot'), shown.rows.slice(0, BARS).map(texts));
   text(byId('plot-note'), shown.row_count > BARS ? `The first ${BARS} of ${number(shown.row_count)} rows.` : '');
 }

@@ -1,18 +1,23 @@
 // The view of queries: the editor, the request that runs, and its error.
 
-import { showCatalog } from './catalog.js';
+import { isMember } from './access.js';
+import { forgetCatalog, showCatalog, startCatalog } from './catalog.js';
+import { saveResult, startDownload } from './csv.js';
 import { byId, hide, set, text } from './dom.js';
 import { count, duration, number } from './format.js';
 import { startPlot } from './plot.js';
-import { showResult } from './result.js';
-import { sql } from './sql.js';
-import { headersOf, needToken } from './token.js';
+import { SHOWN_ROWS, showResult } from './result.js';
+import { MOST_ROWS, sql } from './sql.js';
+import { needToken } from './token.js';
+import { onlyReads } from './words.js';
 
 const editor = byId('query-text');
 /** Ends the request that runs. The node then cancels its job. */
 let running = null;
-/** The token with which the tables were listed; null if they have to be listed again. */
-let listedWith = null;
+/** The `result` that is shown, and its `script`. */
+let last = null;
+let isListed = false;
+let listing = null;
 
 function showState(state, say, job) {
   set(byId('view-query'), 'data-query', state);
@@ -20,7 +25,7 @@ function showState(state, say, job) {
   byId('query-run').disabled = state === 'running';
   byId('query-cancel').disabled = state !== 'running';
   hide(byId('query-error'), state !== 'failed');
-  hide(byId('query-job'), !job);
+  hide(byId('query-job'), !job || isMember());
   set(byId('query-job'), 'href', job && `#jobs/${encodeURIComponent(job)}`);
 }
 
@@ -44,25 +49,28 @@ async function run() {
   const began = performance.now();
   showState('running', 'Running…');
   showResult(null);
+  text(byId('result-failure'), '');
   try {
-    const result = await sql(script, running.signal);
-    const part = result.truncated ? `The first ${number(result.rows.length)} of ` : '';
+    // What can't run again must bring the rows for its download at once.
+    const result = await sql(script, running.signal, { rows: onlyReads(script) ? SHOWN_ROWS : MOST_ROWS, keep: true });
+    last = { result, script };
+    const part = result.row_count > SHOWN_ROWS ? `The first ${number(SHOWN_ROWS)} of ` : '';
     showState('done', `${part}${count(result.row_count, 'row')} in ${duration(performance.now() - began)}.`, result.job);
     showResult(result);
   } catch (error) {
     if (running.signal.aborted) return showState('cancelled', 'Cancelled, unless it had ended.');
     showState('failed', error.statement > 1 ? `Statement ${error.statement} failed; those before it have run.` : '', error.job);
     showError(error, script);
-    if ([401, 403].includes(error.status)) needToken();
+    if (error.status === 401 || (error.status === 403 && !isMember())) needToken();
   } finally {
     running = null;
-    listedWith = null;
+    isListed = false;
   }
 }
 
-/** Puts the name of a table or file at the cursor; an empty editor gets a whole query. */
-function insert(name) {
-  if (editor.value.trim()) editor.setRangeText(name, editor.selectionStart, editor.selectionEnd, 'end');
+/** Puts a name at the cursor. If a query can read from it, an empty editor gets a whole query. */
+function insert(name, isSource) {
+  if (editor.value.trim() || !isSource) editor.setRangeText(name, editor.selectionStart, editor.selectionEnd, 'end');
   else editor.value = `SELECT * FROM ${name} LIMIT 100`;
   editor.focus();
 }
@@ -70,6 +78,8 @@ function insert(name) {
 export const query = {
   start() {
     startPlot();
+    startCatalog(insert);
+    startDownload(byId('result-csv'), byId('result-failure'), () => saveResult(last.result, last.script, 'result.csv'));
     byId('query-run').addEventListener('click', run);
     byId('query-cancel').addEventListener('click', () => running?.abort());
     editor.addEventListener('keydown', (event) => {
@@ -77,15 +87,21 @@ export const query = {
     });
   },
   enter() {
-    listedWith = null;
+    isListed = false;
   },
   moved() {
-    listedWith = null;
+    isListed = false;
+  },
+  reset() {
+    for (const request of [running, listing]) request?.abort();
+    [last, isListed] = [null, false];
+    forgetCatalog();
+    showResult(null);
+    showState(null, '');
   },
   async round() {
-    const token = headersOf().Authorization;
-    if (listedWith === token) return;
-    listedWith = token;
-    if (!(await showCatalog(insert))) listedWith = null;
+    if (isListed) return;
+    [isListed, listing] = [true, new AbortController()];
+    if (!(await showCatalog(listing.signal))) isListed = false;
   },
 };

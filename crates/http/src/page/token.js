@@ -1,6 +1,6 @@
 // The token that the reader has given: it stays in this tab, and goes with every request.
 
-import { byId, hide } from './dom.js';
+import { byId, hide, text } from './dom.js';
 
 const KEPT = 'cortado-token';
 
@@ -26,13 +26,12 @@ export function needToken() {
   wantToken(true);
 }
 
-/** Calls `given` when the reader has given a token. */
+/** Calls `given` when the reader has given a token, or taken it back. */
 export function startToken(given) {
-  byId('token-form').addEventListener('submit', (event) => {
-    event.preventDefault();
-    const field = byId('token');
-    // Whatever stands around it when it was copied is no part of it.
-    token = field.value.trim().replace(/^Bearer\s+/i, '');
+  const [field, button] = [byId('token'), byId('token-button')];
+  const label = () => text(button, token ? 'Sign out' : 'Sign in');
+  const take = (value) => {
+    token = value;
     field.value = '';
     isNeeded = false;
     try {
@@ -40,6 +39,24 @@ export function startToken(given) {
     } catch {
       // It then holds until the page is left.
     }
+    label();
+    wantToken(false);
     given();
+  };
+  byId('token-form').addEventListener('submit', (event) => {
+    event.preventDefault();
+    // Whatever stands around it when it was copied is no part of it.
+    take(field.value.trim().replace(/^Bearer\s+/i, ''));
   });
+  button.addEventListener('click', () => {
+    if (token) {
+      take('');
+      // Nothing that the token has shown must stay.
+      return location.reload();
+    }
+    isNeeded = byId('token-form').hidden;
+    wantToken(false);
+    field.focus();
+  });
+  label();
 }
