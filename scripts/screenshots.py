@@ -20,7 +20,7 @@ import urllib.request
 from pathlib import Path
 
 # Names and sizes of the screens, in pixels. A phone has its scroll bars over the page.
-SCREENS = {"wide": (1600, 1000, False), "phone": (390, 844, True)}
+SCREENS = {"wide": (1600, 1100, False), "phone": (390, 844, True)}
 COLOURS = ("light", "dark")
 PATIENCE_SECONDS = 60
 
@@ -44,12 +44,16 @@ RECEIPT = [
     COUNT.format("#job-files li", 5),
     "document.querySelector('#job-receipt').textContent.includes('complete')",
 ]
-EVENTS = [
+STREAM = [
     COUNT.format("[data-window]", "{windows}"),
     COUNT.format("[data-publisher]", 3),
     COUNT.format("[data-reason]", 1),
     COUNT.format("[data-alert]", 1),
     "Number(document.querySelector('[data-count=rate] dd').textContent.replaceAll(',', '')) > 0",
+]
+USAGE = [
+    COUNT.format("#usage-chart .bars path", 9),
+    COUNT.format("#usage-table tbody tr", 12),
 ]
 
 
@@ -139,9 +143,9 @@ def save(picture: bytes, file: Path):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--page", required=True, help="address of a live page, such as 127.0.0.1:5000")
-    parser.add_argument("--job", required=True, help="the job to show; it uploads")
-    parser.add_argument("--done", required=True, help="the job whose receipt to show")
-    parser.add_argument("--windows", type=int, required=True, help="least number of windows to show")
+    parser.add_argument("--job", help="the job to show; it uploads. Without it, only the meter is shown")
+    parser.add_argument("--done", help="the job whose receipt to show")
+    parser.add_argument("--windows", type=int, help="least number of windows to show")
     parser.add_argument("--out", type=Path, required=True, help="folder for the pictures")
     parser.add_argument("--folder", type=Path, required=True, help="folder for the files of the browser")
     given = parser.parse_args()
@@ -150,8 +154,9 @@ def main():
         "jobs": (f"jobs/{given.job}", [each.replace("{job}", given.job) for each in JOBS]),
         "receipt": (f"jobs/{given.done}", [each.replace("{done}", given.done) for each in RECEIPT]),
         "cluster": ("cluster", CLUSTER),
-        "events": ("events/events", [each.replace("{windows}", str(given.windows)) for each in EVENTS]),
-    }
+        "stream": ("events/events", [each.replace("{windows}", str(given.windows)) for each in STREAM]),
+    } if given.job else {}
+    views["events"] = ("usage/hourly", USAGE)
     browser = Browser(given.folder)
     try:
         for view, (place, conditions) in views.items():

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Makes the pictures of the live page from a real run: five nodes, jobs, a stream of events. The
+# Makes the pictures of the live page from a real run: five nodes, a meter, jobs, a stream of events. The
 # supervisor and the stream's coordinator are killed, and revived by their peers. Each view, light and
 # dark, on a wide screen and on a phone, becomes results/page/VIEW-COLOURS-SCREEN.png.
 #
 #   scripts/screenshots.sh                         takes about 10 minutes
 #   scripts/screenshots.sh --windows 20            shorter: so many windows of 5 s, not 100
+#   scripts/screenshots.sh --meter                 only the README's pictures, of the meter
 #   scripts/screenshots.sh --out DIR               another folder
 #   SCREENSHOTS_BIN=DIR scripts/screenshots.sh     programs built before
 #
@@ -15,6 +16,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 windows=100
+only_meter=false
 out=results/page
 while [[ $# -gt 0 ]]; do
     case $1 in
@@ -22,12 +24,13 @@ while [[ $# -gt 0 ]]; do
             windows=${2:?--windows needs a number}
             shift
             ;;
+        --meter) only_meter=true ;;
         --out)
             out=${2:?--out needs a folder}
             shift
             ;;
         *)
-            sed -n '2,13s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+            sed -n '2,14s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
             [[ $1 == -h || $1 == --help ]] && exit 0 || exit 2
             ;;
     esac
@@ -136,6 +139,29 @@ show local up --dir "$cluster" --nodes 5
 mapfile -t pages < <("$bin/cortado" nodes --json | sed -n 's/.*"http_addr": "\(.*\)".*/\1/p')
 [[ ${#pages[@]} -eq 5 ]] || fail "${#pages[@]} of 5 nodes have a page"
 
+heading 'Fill a meter with a month of made-up events'
+"$bin/cortado" sql <<'END'
+CREATE STREAM usage (id text PRIMARY KEY, time timestamp, subject text, model text, tokens bigint, cost decimal(18, 6))
+WITH (time = 'time');
+CREATE MATERIALIZED VIEW hourly AS
+SELECT date_trunc('hour', time) AS hour, subject, model, sum(tokens) AS tokens, sum(cost) AS cost, count(*) AS calls
+FROM usage GROUP BY ALL;
+INSERT INTO usage
+SELECT n::text, time, subject, (ARRAY['small', 'medium', 'large'])[1 + n % 3], tokens, tokens * 0.000015 * (1 + n % 3)
+FROM (SELECT n, timestamp '2025-10-01' + n * interval '223 seconds' AS time, 200 + n * n % 7919 * (4 + n // 2000) AS tokens,
+             (ARRAY['acme', 'birch', 'cobalt', 'dune', 'ember', 'fjord', 'gale', 'harbor', 'iris', 'juniper', 'kestrel',
+                    'lumen', 'maple', 'nimbus'])[1 + (n * n % 1009) * (n * n % 997) * 14 // (1009 * 997)] AS subject
+      FROM generate_series(0, 11999) AS n)
+WHERE strftime(time, '%u') < '6' OR n % 5 < 2;
+END
+mkdir -p "$out" "$work/browser"
+if $only_meter; then
+    python3 scripts/screenshots.py --page "${pages[0]}" --out "$out" --folder "$work/browser" &
+    pids+=("$!")
+    wait "$!"
+    exit
+fi
+
 heading 'Start the stream, and three publishers'
 show events start
 publish north --rate 160 --seed 3 --invalid 0.015 --burst-probability 0.10 --burst-size 800
@@ -169,7 +195,6 @@ until_true 60 'half of the upload' is_uploaded "$job" 45
 echo "$(uploaded "$job") % are uploaded"
 
 heading 'Take the pictures'
-mkdir -p "$out" "$work/browser"
 # In the background, so that a signal is handled at once.
 python3 scripts/screenshots.py --page "${pages[0]}" --job "$job" --done "$done_job" \
     --windows $((windows < 100 ? windows : 100)) --out "$out" --folder "$work/browser" &
