@@ -16,7 +16,7 @@ use cortado_report::text_of;
 use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
 use cortado_sdk::requests;
 use cortado_sdk::upload::PublisherPort;
-use cortado_stream::{Claimed, SchemaSet, StreamPlan, tag, valid_event};
+use cortado_stream::{Claimed, SchemaSet, StreamPlan, is_timed_by_arrival, tag, valid_event};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -110,12 +110,13 @@ impl Replay<'_> {
                 [] => Bytes::from([tag(letter.tag).as_bytes(), &letter.raw].concat()),
                 _ => letter.raw.clone(),
             };
-            let sent_at_ms = if plan.has_arrival_times() { letter.sent_at_ms } else { now_ms() };
+            let is_dated = is_timed_by_arrival(plan, &letter.raw);
+            let sent_at_ms = if is_dated { letter.sent_at_ms } else { now_ms() };
             match valid_event(plan, &schemas, sent_at_ms, &line) {
                 _ if marks.has(letter) => counts.replayed_before += 1,
                 None => counts.dead += 1,
                 Some(event) if Some(event.at_ms) < retired_ms => counts.too_late += 1,
-                Some(event) => candidates.add(line, event, letter.has_bad_time),
+                Some(event) => candidates.add(line, event, letter.has_bad_time, is_dated),
             }
         }
         Ok(candidates)
@@ -143,7 +144,7 @@ impl Replay<'_> {
         };
         let mut live =
             Live::new(PublisherPort::new(cluster.clone(), job, observer), plan.clone(), options);
-        let date_of = |candidate: &Candidate| plan.has_arrival_times().then_some(candidate.at_ms);
+        let date_of = |candidate: &Candidate| candidate.is_dated.then_some(candidate.at_ms);
         for some in all
             .chunk_by(|a, b| date_of(a) == date_of(b))
             .flat_map(|same_date| same_date.chunks(AT_ONCE))

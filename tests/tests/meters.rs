@@ -1,6 +1,7 @@
 //! Streams and materialized views that SQL makes and reads. `tests/sql/cluster/` has the statements' errors.
 
 mod acknowledging;
+mod arrivals;
 mod backfills;
 mod backups;
 mod brief_plans;

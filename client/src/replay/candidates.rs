@@ -25,6 +25,8 @@ const GAP_MS: i64 = 3_600_000;
 #[derive(Clone)]
 pub(super) struct Candidate {
     pub(super) at_ms: i64,
+    /// Whether that is the time of its first arrival, which its batch has to name.
+    pub(super) is_dated: bool,
     /// Its place among the candidates.
     number: usize,
     pub(super) line: Bytes,
@@ -53,15 +55,21 @@ impl<'p> Candidates<'p> {
     }
 
     /// Adds the line that will be stored as this event.
-    pub(super) fn add(&mut self, line: Bytes, event: StoredEvent, had_bad_time: bool) {
+    pub(super) fn add(
+        &mut self,
+        line: Bytes,
+        event: StoredEvent,
+        had_bad_time: bool,
+        is_dated: bool,
+    ) {
         let (at_ms, horizon_ms) = (event.at_ms, self.plan.horizon_ms());
         let reach = match at_ms.saturating_sub(horizon_ms) {
             _ if had_bad_time => i64::MIN..i64::MAX,
             // A correction may arrive at any later time.
-            start if self.plan.has_arrival_times() => start..i64::MAX,
+            start if is_dated => start..i64::MAX,
             start => start..at_ms.saturating_add(horizon_ms).saturating_add(1),
         };
-        let candidate = Candidate { at_ms, number: self.added, line, reach };
+        let candidate = Candidate { at_ms, is_dated, number: self.added, line, reach };
         self.by_key.entry(self.key_of(event)).or_default().push(candidate);
         self.added += 1;
     }

@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{JobId, wide_hash};
-use cortado_stream::Cut;
-use cortado_stream::StreamPlan;
+use cortado_stream::{Cut, StreamPlan, is_timed_by_arrival};
 use serde_json::{Map, Value};
 
 use crate::letters::Letter;
@@ -70,6 +69,6 @@ impl Marks {
         let from_ms = letter.sent_at_ms.saturating_sub(self.plan.horizon_ms());
         self.latest_ms
             .get(&key)
-            .is_some_and(|at_ms| !self.plan.has_arrival_times() || *at_ms >= from_ms)
+            .is_some_and(|at_ms| *at_ms >= from_ms || !is_timed_by_arrival(&self.plan, &letter.raw))
     }
 }

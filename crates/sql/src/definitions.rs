@@ -23,7 +23,7 @@ pub struct NewStream {
     pub options: Vec<Setting>,
 }
 
-/// `name type [AS (path)] [FORMAT '…'] [ZONE '…'] [NOT NULL]`.
+/// `name type [AS (path)] [FORMAT '…'] [ZONE '…'] [NOT NULL] [DEFAULT now()]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamColumn {
     /// Its name.
@@ -34,6 +34,8 @@ pub struct StreamColumn {
     pub path: Option<String>,
     /// Whether every event needs a value.
     pub not_null: bool,
+    /// Whether an event without a value gets the time of its arrival.
+    pub defaults_to_now: bool,
     /// How its times are written.
     pub format: Option<String>,
     /// The zone of times without an offset.

@@ -9,7 +9,9 @@ use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
 use toml::{Table, Value};
 
-use crate::plan::{CHANGING, ColumnTable, Columns, StreamPlan, UNLIMITED, unchangeable};
+use crate::plan::{
+    CHANGING, ColumnDefault, ColumnTable, Columns, StreamPlan, UNLIMITED, unchangeable,
+};
 use crate::schema::SchemaSet;
 
 /// The options whose values are texts, and those whose values are numbers of bytes. Both are keys of `[stream]`.
@@ -66,6 +68,9 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
         }
     }
     let columns: Vec<_> = new.columns.iter().map(table_of).collect();
+    if let Some(column) = new.columns.iter().find(|column| column.defaults_to_now) {
+        time.entry("field").or_insert_with(|| column.name.as_str().into());
+    }
     if let Some(Value::String(name)) = time.get_mut("field") {
         name.clone_from(&columns[place_of(&columns, name)?].name);
     } else if time.get("arrival") != Some(&Value::Boolean(true)) {
@@ -115,12 +120,13 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
 }
 
 fn column_text(table: &ColumnTable, ty: &str) -> String {
-    let ColumnTable { name, path, required, format, zone, .. } = table;
+    let ColumnTable { name, path, required, format, zone, default, .. } = table;
     let details = [
         path.as_ref().map(|path| format!(" AS ({})", literal(path))),
         format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
         zone.as_ref().map(|zone| format!(" ZONE {}", literal(zone))),
         required.then(|| " NOT NULL".to_owned()),
+        default.map(|ColumnDefault::Now| " DEFAULT now()".to_owned()),
     ];
     format!("{} {ty}{}", quoted(name), String::from_iter(details.into_iter().flatten()))
 }
@@ -228,8 +234,9 @@ pub fn alter(
 }
 
 fn table_of(column: &StreamColumn) -> ColumnTable {
-    let StreamColumn { name, ty, path, not_null, format, zone } = column.clone();
-    ColumnTable { name, ty, path, required: not_null, format, zone }
+    let StreamColumn { name, ty, path, not_null, defaults_to_now, format, zone } = column.clone();
+    let default = defaults_to_now.then_some(ColumnDefault::Now);
+    ColumnTable { name, ty, path, required: not_null, format, zone, default }
 }
 
 fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, CompileError> {

@@ -9,7 +9,7 @@ use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use crate::plan::{Field, Json, StreamPlan};
+use crate::plan::{Field, Json, StreamPlan, Timing};
 
 /// The time that an event claims. The event may still be a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,10 +41,18 @@ pub fn glance(plan: &StreamPlan, rules: Rules, line: &[u8]) -> Option<Claimed> {
     let mut json = serde_json::Deserializer::from_slice(line);
     let kept = Keep(time.field()).deserialize(&mut json).ok()?;
     json.end().ok()?;
-    Some(match time.field() {
-        Some(_) => time.of(Part::Event(&kept), rules, 0).map_or(Claimed::Nothing, Claimed::At),
-        None => Claimed::Arrival,
-    })
+    let own = time.own(Part::Event(&kept), rules);
+    Some(own.map_or(Claimed::Nothing, |own| own.map_or(Claimed::Arrival, Claimed::At)))
+}
+
+/// Whether the event in a line gets the time of its arrival.
+#[must_use]
+pub fn is_timed_by_arrival(plan: &StreamPlan, line: &[u8]) -> bool {
+    match plan.timing() {
+        Timing::Own => false,
+        Timing::OwnOrArrival => glance(plan, Rules::NEWEST, line) == Some(Claimed::Arrival),
+        Timing::Arrival => true,
+    }
 }
 
 /// The members of an event that have the name of a field, or the first key of its path.

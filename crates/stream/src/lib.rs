@@ -65,7 +65,7 @@ pub use destinations::{Destination, Destinations, Forbidden, InvalidDestination}
 pub use event::{Fact, Facts, Kept, SEPARATOR, Standing};
 pub use fence::Fence;
 pub use fold::{Deltas, Input, Sink, Worker};
-pub use glance::{Claimed, glance};
+pub use glance::{Claimed, glance, is_timed_by_arrival};
 pub use late::{LateEvents, late_rows};
 pub use letter_rows::{Conflict, conflict_row, dead_row, shortened};
 pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind, LetterCause, TOO_LATE};
@@ -78,8 +78,8 @@ pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::{
     AlertRule, Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, Rollup,
-    StreamPlan, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,
-    without_secrets,
+    SentTime, StreamPlan, Timing, ValueError, Webhook, Window, WindowKey, parse_span, span_text,
+    start_of, without_secrets,
 };
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};

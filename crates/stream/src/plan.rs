@@ -12,6 +12,7 @@ mod options;
 mod panes;
 mod parts;
 mod retention;
+mod sent_time;
 mod span;
 mod values;
 mod webhook;
@@ -28,9 +29,10 @@ use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_rollup, check_webhook, check_window, pieces,
 };
 pub use columns::{Column, Columns};
-pub(crate) use columns::{ColumnTable, time_of};
+pub(crate) use columns::{ColumnDefault, ColumnTable, time_of};
 use document::{AuditTable, Document, SchemasTable};
 use event_time::EventTime;
+pub use event_time::Timing;
 use field::Reading;
 pub use field::{Field, Json};
 pub(crate) use identity::EventId;
@@ -38,6 +40,7 @@ pub(crate) use options::{CHANGING, UNLIMITED, unchangeable};
 pub use parts::{AlertRule, DEAD_PROCESSING, Rollup, Window, start_of};
 pub(crate) use parts::{DEAD_VALIDATION, Payload, Piece};
 use retention::Retention;
+pub use sent_time::SentTime;
 use span::span_ms;
 pub use span::{parse_span, span_text};
 pub use values::{Assigner, ValueError};
@@ -349,10 +352,25 @@ impl StreamPlan {
         self.0.time.field().map_or("", Field::name)
     }
 
-    /// Whether an event gets the time at which its batch was sent.
+    /// Which times its events get.
+    #[must_use]
+    pub fn timing(&self) -> Timing {
+        self.0.time.timing()
+    }
+
+    /// Whether some or all events get the time at which their batch was sent.
     #[must_use]
     pub fn has_arrival_times(&self) -> bool {
-        self.0.time.field().is_none()
+        self.timing() != Timing::Own
+    }
+
+    /// What it has that only nodes of protocol 25 can read, if anything.
+    #[must_use]
+    pub fn needs_protocol_25(&self) -> Option<&'static str> {
+        match self.timing() {
+            Timing::OwnOrArrival => Some("DEFAULT now()"),
+            _ => self.0.columns.checks().first().map(|_| "CHECK"),
+        }
     }
 
     /// Where the events are in a body that wraps them.

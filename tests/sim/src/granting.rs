@@ -1,15 +1,13 @@
 //! An owner grants and revokes under the faults of a seed. After each change, a member asks at any node.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::rights::{Caller, Role};
-use cortado_sdk::{Error, terms};
-use cortado_session::inside::Inside;
-use cortado_session::{Answer, Options, OwnFiles, Script, Session, Shared};
+use cortado_sdk::Error;
 
-use crate::hosted::{Hosted, Machine, Message, Returned, SessionPort, Witness};
+use crate::anywhere::{Unwatched, run};
+use crate::hosted::{Hosted, Machine};
 
 /// Each of these can run again after an unknown outcome.
 const DEFINITIONS: [&str; 9] = [
@@ -28,15 +26,6 @@ const ROUNDS: u64 = 6;
 const QUERIES: [&str; 9] = [CALLS, MINE, CALLS, CALLS, MINE, CALLS, CALLS, MINE, CALLS];
 const MINE: &str = "FROM billing.mine";
 const CALLS: &str = "FROM billing.my_calls";
-
-/// The program checks its own answers.
-struct Unwatched;
-
-impl Witness for Unwatched {
-    fn answered(&mut self, _: Duration, _: &Message, _: &Returned) -> Result<(), String> {
-        Ok(())
-    }
-}
 
 /// The client that does all of this in a cluster of so many nodes. After jumps of clocks, a stream may refuse its events.
 pub(crate) fn granter(nodes: usize, has_jumps: bool) -> Hosted {
@@ -111,39 +100,4 @@ pub(crate) fn granter(nodes: usize, has_jumps: bool) -> Hosted {
         }
     };
     Hosted::new(program).watched_by(Unwatched)
-}
-
-/// Runs a script in the session of a node until one answers. Returns the values of its rows.
-async fn run(
-    machine: &Machine,
-    caches: &[Arc<Shared>],
-    caller: Caller,
-    sql: &str,
-) -> Result<String, Error> {
-    let script = Script::parse(sql)?;
-    let may_pass =
-        |error: &Error| matches!(error, Error::Conflict(_)) || error.code() == SqlState::CANCELLED;
-    let attempt = || async {
-        // Half of all statements meet the caches of one node.
-        let seat = (terms::random() as usize % (2 * caches.len())).saturating_sub(caches.len());
-        let connection = machine.connect(Some(seat));
-        let inside = Inside::new(connection, caller.clone()).with_patience(Duration::from_secs(2));
-        let subject = (caller.name == "portal").then(|| "acme".to_owned());
-        let mut session = Session::new(
-            Arc::new(SessionPort::new(inside.for_session())),
-            Arc::new(OwnFiles),
-            Arc::clone(&caches[seat]),
-            Options::default(),
-        )
-        .served()
-        .for_subject(subject);
-        let mut values = String::new();
-        for at in 0..script.statements().len() {
-            if let Answer::Rows(rows) = session.execute(&script, at, &()).await? {
-                values.extend(rows.values(usize::MAX)?.into_iter().flatten().flatten());
-            }
-        }
-        Ok(values)
-    };
-    machine.insist(sql, may_pass, attempt).await
 }

@@ -11,6 +11,8 @@
 mod actor;
 mod agenda;
 mod aim;
+mod anywhere;
+mod arrivals;
 mod calls;
 mod catalog_files;
 mod checked;

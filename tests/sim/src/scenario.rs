@@ -78,6 +78,8 @@ pub struct Scenario {
     pub writers: usize,
     /// Whether a client grants and revokes, and checks what a member gets.
     pub grants: bool,
+    /// Whether a client repeats events that get the time of their arrival.
+    pub arrivals: bool,
     /// Whether the writers change streams, too.
     pub metering: Option<Metering>,
     /// Share of their transactions after which they make a snapshot or a backup.
@@ -202,6 +204,7 @@ impl Scenario {
             writers: 0,
             metering: None,
             grants: false,
+            arrivals: false,
             moments: 0.0,
             hesitation: None,
             constraints: false,

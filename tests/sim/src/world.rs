@@ -20,6 +20,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::actor::Actor;
 use crate::agenda::Agenda;
+use crate::arrivals::repeater;
 use crate::copies::Copies;
 use crate::data::{Dataset, SLOTS};
 use crate::event::Event;
@@ -192,6 +193,8 @@ impl World {
                 Actor::Hosted(Box::new(granter(scenario.nodes, scenario.has_clock_jumps())))
             }),
         );
+        clients
+            .extend(scenario.arrivals.then(|| Actor::Hosted(Box::new(repeater(scenario.nodes)))));
         if scenario.publishers > 0 {
             let StreamClients { producers, analyst, owner } =
                 StreamClients::new(seed, &scenario, job(clients.len()));

@@ -607,6 +607,14 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
 }
 
 #[test]
+fn an_event_without_a_time_counts_once_at_the_time_of_its_first_arrival() {
+    for seed in 0..20 {
+        run(seed, Scenario::with_arrivals(seed));
+    }
+    assert_eq!(run(7, Scenario::with_arrivals(7)), run(7, Scenario::with_arrivals(7)));
+}
+
+#[test]
 fn a_grant_and_a_revocation_hold_for_the_next_statement_at_any_node() {
     for seed in 0..30 {
         run(seed, Scenario::with_grants(seed));

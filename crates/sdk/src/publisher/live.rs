@@ -254,6 +254,38 @@ impl<P: Port> Live<P> {
         events.lines().any(|line| ends_by(plan, &line, now_ms, limit_ms))
     }
 
+    /// Looks at the stream, and does so now if the window of one of these events may have been retired.
+    async fn look_for(&mut self, batches: &[Events]) -> Result<(), ClientError> {
+        match batches.iter().any(|events| self.may_be_too_late(events)) {
+            true => self.look_now().await,
+            false => self.look().await,
+        }
+    }
+
+    /// The terms on which the first of these batches would be stored if it were sent now. Nothing is sent.
+    ///
+    /// # Errors
+    /// Like [`Live::open`] and [`Live::look`].
+    pub async fn preview(&mut self, batches: &[Events]) -> Result<Stored, ClientError> {
+        self.sent_at = Instant::now();
+        self.look_for(batches).await?;
+        let open = self.take_generation().await?;
+        let stored = self.next_of(&open, now_ms());
+        self.open = Some(open);
+        Ok(stored)
+    }
+
+    fn next_of(&self, open: &Generation, sent_at_ms: i64) -> Stored {
+        Stored {
+            publisher: open.publisher.name.clone(),
+            place: Place { edge: open.publisher.edge(), batch: open.next, position: 0 },
+            sent_at_ms,
+            schemas: Arc::clone(&open.schemas),
+            is_all_valid: false,
+            retired_ms: self.retired_ms,
+        }
+    }
+
     /// Sends a batch until it is durable.
     ///
     /// # Errors
@@ -273,11 +305,7 @@ impl<P: Port> Live<P> {
         date_ms: Option<i64>,
     ) -> Result<Stored, ClientError> {
         self.sent_at = Instant::now();
-        if self.may_be_too_late(events) {
-            self.look_now().await?
-        } else {
-            self.look().await?
-        }
+        self.look_for(std::slice::from_ref(events)).await?;
         let payload = Bytes::copy_from_slice(events.payload());
         loop {
             let open = self.take_generation().await?;
@@ -290,14 +318,7 @@ impl<P: Port> Live<P> {
                 Stamp { number, schema_set: open.set, low_watermark_ms, sent_at_ms, last: false };
             let header = stamp.header(self.port.job(), &open.publisher, &payload);
             let header = if self.has_protocol_25 { header.sparse() } else { header };
-            let mut stored = Stored {
-                publisher: open.publisher.name.clone(),
-                place: Place { edge: open.publisher.edge(), batch: number, position: 0 },
-                sent_at_ms,
-                schemas: Arc::clone(&open.schemas),
-                is_all_valid: false,
-                retired_ms: self.retired_ms,
-            };
+            let mut stored = self.next_of(&open, sent_at_ms);
             match self.port.send(header, payload.clone()).await {
                 Ok(Outcome::Durable { rejected }) => {
                     stored.is_all_valid = rejected == 0;

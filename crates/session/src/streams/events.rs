@@ -13,7 +13,7 @@ use cortado_sdk::{Error, blocking};
 
 use cortado_stream::statement::Target;
 use cortado_stream::{
-    Assigner, Defect, SchemaSet, ValueError, check_inserted, hidden_columns, parse_time,
+    Assigner, Defect, SchemaSet, Timing, ValueError, check_inserted, hidden_columns, parse_time,
 };
 
 use crate::Rows;
@@ -235,7 +235,7 @@ impl<'s> Writer<'s> {
             .filter(|at| *zone != TimeZone::UTC && is_local(wanted[*at]))
             .map(|at| (at, wanted[at].1))
             .collect();
-        let time = schema.columns.time().filter(|_| schema.plan.has_arrival_times());
+        let time = schema.columns.time().filter(|_| schema.plan.timing() == Timing::Arrival);
         let arrival = wanted
             .iter()
             .position(|(name, _)| time.is_some_and(|time| time.eq_ignore_ascii_case(name)));

@@ -233,7 +233,11 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
     let schema = stream.schema(port).await?;
     let column = |column: &Column| StoredColumn {
         declared: column.digits().map(|(whole, scale)| Declared::Digits(whole + scale)),
-        constraints: Constraints { not_null: column.is_required(), ..Constraints::default() },
+        constraints: Constraints {
+            not_null: column.is_required(),
+            default: column.defaults_to_now().then(|| "now()".to_owned()),
+            ..Constraints::default()
+        },
         ..StoredColumn::new(column.name(), column.ty())
     };
     let columns = match schema.plan.has_columns() {

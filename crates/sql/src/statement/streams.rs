@@ -172,6 +172,9 @@ impl Reader<'_> {
                 column.zone = Some(self.parser.parse_literal_string()?);
             } else if self.takes(&[NOT, NULL]) {
                 column.not_null = true;
+            } else if !column.defaults_to_now && self.takes(&[Keyword::DEFAULT]) {
+                self.now()?;
+                column.defaults_to_now = true;
             } else if self.takes(&[PRIMARY, KEY]) {
                 is_key = true;
             } else if let Some(check) = self.check()? {
@@ -183,6 +186,27 @@ impl Reader<'_> {
         ValueReader::new(&column.ty, column.format.as_deref(), column.zone.as_deref())
             .map_err(|error| wrong(error.into()))?;
         Ok((column, is_key))
+    }
+
+    /// The one default that a stream has, in any of PostgreSQL's spellings.
+    fn now(&mut self) -> Result<(), Problem> {
+        const SPELLINGS: [&str; 6] = [
+            "now()",
+            "current_timestamp",
+            "current_timestamp()",
+            "transaction_timestamp()",
+            "statement_timestamp()",
+            "clock_timestamp()",
+        ];
+        let at = self.here();
+        // `NOT NULL` may follow, which is no part of the expression.
+        let written = self.parser.parse_subexpr(u8::MAX)?.to_string().to_lowercase();
+        if SPELLINGS.contains(&&*written) {
+            return Ok(());
+        }
+        let message = "a stream takes only DEFAULT now(), for the time of its events; for other values, use \
+                       coalesce in its views";
+        Err(Problem::Unsupported(message.to_owned(), at))
     }
 
     /// `(data.model)` or `(resource."service.name")`, or a path as a plan spells it, in single quotes.
@@ -243,8 +267,11 @@ impl Reader<'_> {
         match self.typed(name, &mut checks)? {
             _ if !checks.is_empty() => no_new_check(),
             (_, true) => refused("the primary key of a stream can't change; create another stream"),
+            (StreamColumn { defaults_to_now: true, .. }, _) => refused(
+                "only CREATE STREAM takes DEFAULT now(); create another stream, and INSERT the events into it",
+            ),
             (column, _) if action == ADD => Ok(StreamChange::Add(column)),
-            (StreamColumn { name, ty, path: None, not_null: false, format, zone }, _) => {
+            (StreamColumn { name, ty, path: None, not_null: false, format, zone, .. }, _) => {
                 Ok(StreamChange::Retype { column: name, ty, format, zone })
             }
             _ => refused(

@@ -22,7 +22,7 @@ const INT_DIGITS: u8 = 19;
 const DECIMAL_DIGITS: u8 = 38;
 
 /// A column as it is written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ColumnTable {
     pub(crate) name: String,
@@ -33,6 +33,15 @@ pub(crate) struct ColumnTable {
     pub(crate) required: bool,
     pub(crate) format: Option<String>,
     pub(crate) zone: Option<String>,
+    pub(crate) default: Option<ColumnDefault>,
+}
+
+/// What a column has if an event gives it no value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ColumnDefault {
+    /// The time of the event's arrival.
+    #[serde(rename = "now()")]
+    Now,
 }
 
 /// What `ALTER STREAM` can change, as it is written outside of a plan.
@@ -101,6 +110,12 @@ impl Column {
     #[must_use]
     pub const fn is_required(&self) -> bool {
         self.table.required
+    }
+
+    /// Whether it has the time of arrival where an event gives it no value.
+    #[must_use]
+    pub const fn defaults_to_now(&self) -> bool {
+        matches!(self.table.default, Some(ColumnDefault::Now))
     }
 
     /// Its type.
@@ -200,6 +215,13 @@ impl Columns {
             if time == Some(at) && column.ty() != Type::Timestamp {
                 let why =
                     format!("the column '{name}' has the time of events: make it a timestamp");
+                return Err(why.into());
+            }
+            if time != Some(at) && column.defaults_to_now() {
+                let why = format!(
+                    "the column '{name}' can't have DEFAULT now(): only the column with the time of events can, \
+                     which the option `time` names"
+                );
                 return Err(why.into());
             }
         }
@@ -348,6 +370,9 @@ impl Columns {
     pub fn check_change(&self, new: &Self) -> Result<(), String> {
         if self.time() != new.time() {
             return Err("the time of events can't move to another column".to_owned());
+        }
+        if self.iter().any(Column::defaults_to_now) != new.iter().any(Column::defaults_to_now) {
+            return Err("DEFAULT now() can't be added or removed: create another stream".to_owned());
         }
         let horizons = |columns: &Self| {
             columns.options().map(|options| options.horizons.clone()).unwrap_or_default()

@@ -12,11 +12,30 @@ use super::identity::needs_upgrade;
 use crate::defect::Defect;
 use crate::time::parse_time;
 
+/// Which times the events of a stream get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Timing {
+    /// Their own. An event without one is a dead letter.
+    Own,
+    /// Their own, and an event without one gets that of its arrival: `DEFAULT now()`.
+    OwnOrArrival,
+    /// Those of their arrival.
+    Arrival,
+}
+
 /// Where the time of an event comes from.
 #[derive(Debug)]
 pub(crate) enum EventTime {
-    /// A field, with the plan's `format` if it names one.
-    Field { field: Field, format: Option<String>, reader: TimeReader },
+    /// A field, with the plan's `format` and `zone` if it names them.
+    Field {
+        field: Field,
+        format: Option<String>,
+        zone: Option<String>,
+        reader: TimeReader,
+        /// Whether an event that lacks the field, or has null there, gets the time at which its batch was sent. That
+        /// time is not written into the event, so a retry has the same content.
+        is_optional: bool,
+    },
     /// The time at which its batch was sent.
     Arrival,
 }
@@ -65,14 +84,19 @@ impl EventTime {
                 })?;
                 let table = columns[at].table.clone();
                 let (format, zone) = (agreed(format, table.format)?, agreed(zone, table.zone)?);
-                let time =
-                    Self::in_field(columns[at].field.clone(), format.clone(), zone.as_deref())?;
+                let (field, is_optional) =
+                    (columns[at].field.clone(), columns[at].defaults_to_now());
+                if arrival && is_optional {
+                    return Err("arrival = true ignores the times of events, and DEFAULT now() keeps them: \
+                                choose one of the two".into());
+                }
+                let time = Self::in_field(field, format.clone(), zone.clone(), is_optional)?;
                 columns[at] = Column::new(ColumnTable { format, zone, ..table })?;
                 Ok((if arrival { Self::Arrival } else { time }, Some(at)))
             }
             TimeTable { field: Some(name), format, zone, arrival: false } if !name.is_empty() => {
                 let field = Field::under(&name, rules, Reading::Key)?;
-                Ok((Self::in_field(field, format, zone.as_deref())?, None))
+                Ok((Self::in_field(field, format, zone, false)?, None))
             }
             _ => Err(TIME_FORMS.into()),
         }
@@ -81,10 +105,19 @@ impl EventTime {
     fn in_field(
         field: Field,
         format: Option<String>,
-        zone: Option<&str>,
+        zone: Option<String>,
+        is_optional: bool,
     ) -> Result<Self, CompileError> {
-        let reader = TimeReader::new(format.as_deref(), zone)?;
-        Ok(Self::Field { field, format, reader })
+        let reader = TimeReader::new(format.as_deref(), zone.as_deref())?;
+        Ok(Self::Field { field, format, zone, reader, is_optional })
+    }
+
+    pub(crate) const fn timing(&self) -> Timing {
+        match self {
+            Self::Field { is_optional: false, .. } => Timing::Own,
+            Self::Field { is_optional: true, .. } => Timing::OwnOrArrival,
+            Self::Arrival => Timing::Arrival,
+        }
     }
 
     pub(crate) fn field(&self) -> Option<&Field> {
@@ -101,8 +134,22 @@ impl EventTime {
         rules: Rules,
         sent_at_ms: i64,
     ) -> Result<i64, Defect> {
-        let Self::Field { field, format, reader } = self else { return Ok(sent_at_ms) };
+        Ok(self.own(event, rules)?.unwrap_or(sent_at_ms))
+    }
+
+    /// The time that an event has; `None` if it gets that of its arrival.
+    pub(crate) fn own<'e>(
+        &self,
+        event: impl Json<'e>,
+        rules: Rules,
+    ) -> Result<Option<i64>, Defect> {
+        let Self::Field { field, format, reader, is_optional, .. } = self else { return Ok(None) };
         let value = field.find(event, rules);
+        if *is_optional
+            && value.is_none_or(|value| value.as_plain().is_none() && value.to_json() == "null")
+        {
+            return Ok(None);
+        }
         let at_ms = match value.and_then(Json::as_plain) {
             Some(Plain::Text(text)) if rules == Rules::V1 => parse_time(text),
             // RFC 3339 has spellings that a column does not read, such as a second 60 in any minute.
@@ -115,7 +162,7 @@ impl EventTime {
             }
             _ => None,
         };
-        at_ms.ok_or_else(|| match (rules, value) {
+        at_ms.map(Some).ok_or_else(|| match (rules, value) {
             (Rules::V1, _) => Defect::Time { field: field.name().to_owned() },
             (_, None) => Defect::NoTime { path: field.path().to_vec() },
             (_, Some(_)) => {

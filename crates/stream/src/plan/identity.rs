@@ -48,6 +48,10 @@ impl EventId {
             let Some(column) = named(columns, name).map(|at| &columns[at]) else {
                 return Ok((Field::under(name, rules, Reading::Key)?, None));
             };
+            if column.defaults_to_now() {
+                let why = "can't be part of an id, because a retry would get another time";
+                return Err(format!("the column '{name}' has DEFAULT now(), and {why}").into());
+            }
             let reader = match column.ty() {
                 Type::Float | Type::Bool | Type::Decimal(1..) | Type::Numeric(_) | Type::Json => {
                     let why = "can't be part of an id: ids are texts or integers";

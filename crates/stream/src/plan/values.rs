@@ -94,7 +94,7 @@ impl<'c> Assigner<'c> {
             // In an event, JSON's null is no value.
             let value =
                 if value == Value::Spelled(Type::Json, b"null") { Value::Null } else { value };
-            if value == Value::Null && column.table.required {
+            if value == Value::Null && column.table.required && !column.defaults_to_now() {
                 return Err(ValueError::Null { column: column.name().to_owned() });
             }
             // A key with dots is read before a path.
@@ -197,7 +197,7 @@ impl Column {
         self.field.find(event, Rules::V2).filter(|value| !value.is_null()).map(field::Json::to_json)
     }
 
-    fn json_of(&self, value: Value<'_>) -> Option<String> {
+    pub(super) fn json_of(&self, value: Value<'_>) -> Option<String> {
         let quoted = |text: &str| serde_json::Value::from(text).to_string();
         let mut text = Vec::new();
         match value {

@@ -39,6 +39,15 @@ impl Scenario {
         }
     }
 
+    /// The cluster and the faults of a seed, and events without times as the only work. No clock jumps, since their
+    /// times are checked.
+    #[must_use]
+    pub fn with_arrivals(seed: u64) -> Self {
+        let mut scenario = Self { grants: false, arrivals: true, ..Self::with_grants(seed) };
+        scenario.faults.retain(|(_, fault)| *fault != Fault::ClockJump);
+        scenario
+    }
+
     /// The same with streams for its writers.
     pub(super) fn metered(mut self, seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x3e_7e12);

@@ -135,6 +135,11 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
+    let new = bound.stream.as_deref().and_then(StreamPlan::needs_protocol_25);
+    if let Some(what) = new.filter(|_| !facts.has_protocol_25()) {
+        let advice = "upgrade all nodes first; see `cortado nodes`";
+        return refuse(ErrorKind::BadInput, format!("{what} needs protocol 25: {advice}"));
+    }
     let creates_table = job.is_load() && PartId::of(job).is_none_or(|part| part.creates);
     if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
         check_outside_of_schemas(facts, &spec.plan_name)?;

@@ -7,7 +7,7 @@ use cortado_engine::sql::{
     Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, TargetColumn, Work,
 };
 use cortado_sdk::{Error, terms};
-use cortado_stream::Column;
+use cortado_stream::{Column, Timing};
 
 use super::changed::ChangedStream;
 use super::correct::upsert;
@@ -151,8 +151,9 @@ async fn as_copy(
     let (port, directory) = txn.streams().await?;
     let Some(from) = directory.stream(name) else { return Ok(None) };
     let from = from.schema(&*port).await?;
-    let is_alike = from.columns.reads_like(&to.columns)
-        && from.plan.has_arrival_times() == to.plan.has_arrival_times();
+    let timings = (from.plan.timing(), to.plan.timing());
+    let keeps_times = timings.0 == timings.1 || timings == (Timing::Own, Timing::OwnOrArrival);
+    let is_alike = from.columns.reads_like(&to.columns) && keeps_times;
     Ok(is_alike.then(|| rows.of(&format!("{EVENTS_OF}{name}"))))
 }
 
