@@ -42,6 +42,8 @@ node=$("$bin/cortado" nodes --json | sed -n 's/.*"http_addr": "\(.*\)".*/\1/p' |
 
 token=$("$bin/cortado" init token scanner --role admin 2>/dev/null)
 
+publisher=$("$bin/cortado" init token meter --role publisher --stream events 2>/dev/null)
+
 # What is not there is asked for by half of the operations, what is there by the others.
 cat >"$folder/schemathesis.toml" <<TOML
 [[operations]]
@@ -65,6 +67,12 @@ parameters = { "path.name" = "events" }
 # Not every text has events, and lines that are none become dead letters.
 checks.positive_data_acceptance.enabled = false
 checks.negative_data_rejection.enabled = false
+
+[[operations]]
+include-tag = "other products"
+headers = { Authorization = "Bearer $publisher" }
+# Not every object is an event of the stream.
+checks.positive_data_acceptance.enabled = false
 
 [[operations]]
 include-path = "/api/v1/jobs/{id}/cancel"

@@ -5,6 +5,7 @@
 //! answers (CORS) or send requests that change something. And such requests need a token, which no browser
 //! adds by itself: there are no cookies. Pages of the listed origins may only send SQL, and always need a token.
 
+use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -20,10 +21,12 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::rights::{Caller, Right, Role};
+use data_encoding::BASE64;
 
 use crate::answer::Refused;
 use crate::body::drop_meanwhile;
 use crate::node::Readers;
+use crate::products::{Product, is_of_stripe, refuse_at};
 use crate::site::{Shown, Site};
 
 /// The web page for which a browser sends a request.
@@ -64,8 +67,9 @@ pub(crate) async fn guard(
             next.run(request).await
         }
         Err(refused) => {
+            let response = refuse_at(request.uri().path(), refused);
             drop_meanwhile(request.into_body());
-            refused.into_response()
+            response
         }
     };
     site.meters.http(response.status().as_u16());
@@ -127,7 +131,7 @@ fn check(
         return Ok(reader());
     }
     if headers.contains_key(AUTHORIZATION) {
-        let (caller, token) = holder(site, headers)?;
+        let (caller, token) = holder(site, request)?;
         // A publisher has none of the rights of other roles. The handler of events checks its streams.
         if !posts_events(request) {
             caller.may(Right::Any)?;
@@ -195,19 +199,25 @@ fn check_member(caller: &Caller, token: &Shown, path: &str) -> Result<(), Refuse
 }
 
 fn posts_events(request: &Request) -> bool {
-    let name = request.uri().path().strip_prefix("/api/v1/streams/");
-    let name = name.and_then(|rest| rest.strip_suffix("/events"));
-    request.method() == Method::POST && name.is_some_and(|name| !name.contains('/'))
+    let path = request.uri().path();
+    let name = path.strip_prefix("/api/v1/streams/").and_then(|rest| rest.strip_suffix("/events"));
+    request.method() == Method::POST
+        && (name.is_some_and(|name| !name.contains('/')) || Product::at(path).is_some())
 }
 
 /// The owner of the token in the request.
-fn holder(site: &Site, headers: &HeaderMap) -> Result<(Caller, Shown), Refused> {
-    let shown = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+fn holder(site: &Site, request: &Request) -> Result<(Caller, Shown), Refused> {
+    let shown = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let token = shown.and_then(|shown| {
         let (scheme, token) = shown.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+        // Stripe also takes its key as the name of a user, as in `curl -u KEY:`.
+        if scheme.eq_ignore_ascii_case("basic") && is_of_stripe(request.uri().path()) {
+            let user = String::from_utf8(BASE64.decode(token.trim().as_bytes()).ok()?).ok()?;
+            return Some(user.strip_suffix(':')?.to_owned().into());
+        }
+        scheme.eq_ignore_ascii_case("bearer").then(|| Cow::from(token.trim()))
     });
-    let holder = token.map(|token| site.holder(token)).transpose()?.flatten();
+    let holder = token.map(|token| site.holder(&token)).transpose()?.flatten();
     holder.ok_or_else(|| {
         Refused::new(
             StatusCode::UNAUTHORIZED,

@@ -9,6 +9,7 @@ use utoipa::{Modify, OpenApi};
 
 use crate::answer::{Answer, JSON};
 use crate::datasets::{files, submission, tus};
+use crate::publish::product_routes;
 use crate::sql::statements;
 use crate::{cluster, data, derived, jobs, metrics, publish, streams};
 
@@ -47,6 +48,10 @@ use crate::{cluster, data, derived, jobs, metrics, publish, streams};
         streams::dead,
         streams::output,
         publish::events,
+        product_routes::openmeter_or_lago,
+        product_routes::lago_batch,
+        product_routes::stripe_v1,
+        product_routes::stripe_v2,
         data::data,
         metrics::metrics,
         document,

@@ -15,10 +15,12 @@ use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};
 use cortado_session::inside::Inside;
 use cortado_session::lock;
+use cortado_stream::StreamPlan;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::answer::Refused;
+use crate::invalid::Invalid;
 
 /// Time until a request to this node has to be answered, or a batch has to be durable.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -30,13 +32,24 @@ const HELD_TIME: Duration = Duration::from_millis(500);
 const CONFIRM_TIME: Duration = Duration::from_millis(250);
 /// Shortest and longest pause before a batch is sent again.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+/// Checking so many bytes of events takes less time than the way to another thread.
+const FEW_BYTES: usize = 8 << 10;
 
 /// The events of one request.
 pub(crate) struct Post {
     /// Their batches. A post without any only opens the publisher.
     pub(crate) batches: Arc<[Events]>,
-    /// Receives the outcome of each batch. Its place is that of the request's first line in it.
-    pub(crate) answer: oneshot::Sender<Result<Vec<Stored>, Refused>>,
+    /// Whether none of them may be stored if one would be a dead letter.
+    pub(crate) is_strict: bool,
+    pub(crate) answer: oneshot::Sender<Result<Posted, Refused>>,
+}
+
+/// What became of a [`Post`].
+pub(crate) enum Posted {
+    /// The outcome of each batch. Its place is that of the request's first line in it.
+    Stored(Vec<Stored>),
+    /// The post is strict, and nothing of it was stored.
+    Invalid(Invalid),
 }
 
 /// The port to a stream through this node.
@@ -107,6 +120,7 @@ impl Port for StreamPort {
 /// Sends the events that are posted for one stream as batches.
 pub(crate) struct Publisher {
     pub(crate) port: StreamPort,
+    pub(crate) plan: Arc<StreamPlan>,
     pub(crate) live: Live<StreamPort>,
     pub(crate) state: Arc<Mutex<State>>,
 }
@@ -138,16 +152,74 @@ impl Publisher {
                     }
                     sharing.push(post);
                 }
-                answer_all(sharing, &self.publish(&[events]).await);
+                self.serve(sharing, &[events]).await;
             } else {
-                // The client may have left.
-                let _ = first.answer.send(self.publish(&first.batches).await);
+                let batches = Arc::clone(&first.batches);
+                self.serve(vec![first], &batches).await;
             }
             *lock(&self.state) = State { rules: self.live.rules(), busy_since: None };
             if next.is_none() {
                 next = self.wait(&mut posts).await;
             }
         }
+    }
+
+    /// Answers the posts whose events are in some batches: one post, or several that share one batch. Strict posts are
+    /// checked here, because only the publisher knows the schemas that its next batch will name.
+    async fn serve(&mut self, posts: Vec<Post>, batches: &[Events]) {
+        if !posts.iter().any(|post| post.is_strict) {
+            return answer_all(posts, &self.publish(batches).await);
+        }
+        let terms = match self.preview(batches).await {
+            Ok(terms) => terms,
+            Err(refused) => return answer_all(posts, &Err(refused)),
+        };
+        let (count, mut valid) = (posts.len(), Vec::new());
+        for post in posts {
+            match self.check(&post, &terms).await {
+                Ok(Invalid { count: 0, .. }) => valid.push(post),
+                // The client may have left.
+                refused => drop(post.answer.send(refused.map(Posted::Invalid))),
+            }
+        }
+        if valid.len() == count {
+            answer_all(valid, &self.publish(batches).await);
+        } else if !valid.is_empty() {
+            let mut events = Events::default();
+            let own = valid.iter().flat_map(|post| post.batches.iter());
+            own.flat_map(Events::lines).for_each(|line| events.push(line));
+            answer_all(valid, &self.publish(&[events]).await);
+        }
+    }
+
+    async fn preview(&mut self, batches: &[Events]) -> Result<Stored, Refused> {
+        self.look().await?;
+        let late = |_| {
+            Err(ClientError::unavailable("the stream's schemas have not come in time: try again"))
+        };
+        let terms = timeout(BATCH_TIME, self.live.preview(batches)).await.unwrap_or_else(late);
+        terms.map_err(|error| match error.kind {
+            ErrorKind::Unavailable => error.into(),
+            _ => refusal(error, false),
+        })
+    }
+
+    /// The events that refuse a post.
+    async fn check(&self, post: &Post, terms: &Stored) -> Result<Invalid, Refused> {
+        if !post.is_strict {
+            return Ok(Invalid::default());
+        }
+        let bytes: usize = post.batches.iter().map(|events| events.payload().len()).sum();
+        // The cost of a JSON Schema does not follow from the size of an event.
+        if bytes <= FEW_BYTES && !terms.schemas.has_schemas() {
+            return Ok(Invalid::among(&self.plan, &post.batches, terms));
+        }
+        let (plan, batches, terms) =
+            (Arc::clone(&self.plan), Arc::clone(&post.batches), terms.clone());
+        let checked = tokio::task::spawn_blocking(move || Invalid::among(&plan, &batches, &terms));
+        checked
+            .await
+            .map_err(|_| ClientError::unavailable("the node stops: try another one").into())
     }
 
     async fn wait(&mut self, posts: &mut mpsc::Receiver<Post>) -> Option<Post> {
@@ -204,12 +276,12 @@ impl Publisher {
 /// Answers the requests that shared one batch.
 fn answer_all(posts: Vec<Post>, outcome: &Result<Vec<Stored>, Refused>) {
     let mut position = 0;
-    for Post { batches, answer } in posts {
+    for Post { batches, answer, .. } in posts {
         let mut own = outcome.clone();
         own.iter_mut().flatten().for_each(|stored| stored.place.position = position);
         position += batches.iter().map(Events::len).sum::<usize>() as u32;
         // The client may have left.
-        let _ = answer.send(own);
+        let _ = answer.send(own.map(Posted::Stored));
     }
 }
 

@@ -11,14 +11,14 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use axum::http::StatusCode;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId, Rules};
-use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, Stored, newest_rules};
+use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, newest_rules};
 use cortado_session::lock;
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::answer::Refused;
-use crate::publisher::{Post, Publisher, State, StreamPort};
+use crate::publisher::{Post, Posted, Publisher, State, StreamPort};
 
 /// How much older an event may be than earlier ones, before its window is published without it.
 const DISORDER_MS: i64 = 5_000;
@@ -87,6 +87,8 @@ pub(crate) struct Route {
     pub(crate) node: NodeId,
     /// Whether it imports old data.
     pub(crate) backfill: bool,
+    /// Whether one invalid event refuses all of its request.
+    pub(crate) is_strict: bool,
 }
 
 /// One publisher.
@@ -155,9 +157,11 @@ impl Publishers {
         let live = Live::new(port.clone(), StreamPlan::clone(plan), options);
         let ((posts, posted), state) = (mpsc::channel(WAITING), Arc::default());
         if matches!(key.1, Poster::Lane(_)) {
-            let _ = posts.try_send(Post { batches: Arc::new([]), answer: oneshot::channel().0 });
+            let answer = oneshot::channel().0;
+            let _ = posts.try_send(Post { batches: Arc::new([]), is_strict: false, answer });
         }
-        tokio::spawn(Publisher { port, live, state: Arc::clone(&state) }.run(posted));
+        let plan = Arc::clone(plan);
+        tokio::spawn(Publisher { port, plan, live, state: Arc::clone(&state) }.run(posted));
         let places = Places::new(REQUESTS.0, LARGE_REQUESTS.0);
         Arc::clone(all.entry(key).insert_entry(Arc::new(Handle { posts, places, state })).get())
     }
@@ -227,18 +231,19 @@ impl Publishers {
         }
     }
 
-    /// Posts batches, and waits until all are durable.
+    /// Posts batches, and waits until all are durable, or until a strict post is found invalid.
     pub(crate) async fn post(
         &self,
         route: &Route,
         batches: Arc<[Events]>,
         is_single: bool,
-    ) -> Result<Vec<Stored>, Refused> {
+    ) -> Result<Posted, Refused> {
         let (answer, answered) = oneshot::channel();
         let may_share =
             is_single && !route.backfill && route.plan.has_columns() && are_live(&batches);
         let publisher = if may_share { self.for_single(route) } else { self.of(route) };
-        publisher.posts.try_send(Post { batches, answer }).map_err(|refused| match refused {
+        let post = Post { batches, is_strict: route.is_strict, answer };
+        publisher.posts.try_send(post).map_err(|refused| match refused {
             TrySendError::Full(_) => Refused::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "too many posts wait at this node: try again",

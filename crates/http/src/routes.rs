@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::DefaultBodyLimit;
+use axum::http::{StatusCode, Uri};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{Router, get, post, put};
 use tower_http::compression::CompressionLayer;
@@ -11,6 +12,8 @@ use crate::answer::Refused;
 use crate::datasets::{files, submission, tus};
 use crate::guard::guard;
 use crate::names::again_if_replaced;
+use crate::products::refuse_at;
+use crate::publish::product_routes;
 use crate::request_id::identify;
 use crate::site::Site;
 use crate::sql::statements;
@@ -50,15 +53,19 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/v1/streams/{name}/metrics", get(streams::metrics))
         .route("/api/v1/streams/{name}/dead/{id}", get(streams::dead))
         .route("/api/v1/streams/{name}/{output}", get(streams::output))
+        .route("/api/v1/events", post(product_routes::openmeter_or_lago))
+        .route("/api/v1/events/batch", post(product_routes::lago_batch))
+        .route("/v1/billing/meter_events", post(product_routes::stripe_v1))
+        .route("/v2/billing/meter_events", post(product_routes::stripe_v2))
         .route("/api/v1/openapi.json", get(openapi::document))
-        .fallback(async || {
-            Refused::not_found(
-                "there is nothing here; / has a page, /api/v1/openapi.json what can be asked",
-            )
+        .fallback(async |uri: Uri| {
+            let message =
+                "there is nothing here; / has a page, /api/v1/openapi.json what can be asked";
+            refuse_at(uri.path(), Refused::not_found(message))
         })
-        .method_not_allowed_fallback(async || {
-            let status = axum::http::StatusCode::METHOD_NOT_ALLOWED;
-            Refused::new(status, "this path knows other methods; see /api/v1/openapi.json")
+        .method_not_allowed_fallback(async |uri: Uri| {
+            let message = "this path knows other methods; see /api/v1/openapi.json";
+            refuse_at(uri.path(), Refused::new(StatusCode::METHOD_NOT_ALLOWED, message))
         })
         // Outermost first. Each call of `layer` would box the service once more, and each request clones those boxes.
         .layer((

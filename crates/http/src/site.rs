@@ -197,11 +197,11 @@ impl Site {
         Ok(holder())
     }
 
-    /// Whether a token with the role publisher names this stream.
-    pub(crate) fn may_post(&self, token: &Shown, stream: &str) -> bool {
-        let Some((id, parts)) = token.id.zip(self.parts()) else { return false };
+    /// The streams that a token with the role publisher names. Other tokens name none.
+    pub(crate) fn streams_of(&self, token: &Shown) -> Vec<String> {
+        let Some((id, parts)) = token.id.zip(self.parts()) else { return Vec::new() };
         let access = parts.access.borrow();
-        access.scopes().get(&id).is_some_and(|streams| streams.iter().any(|name| name == stream))
+        access.scopes().get(&id).cloned().unwrap_or_default()
     }
 
     /// Ends when a token is revoked or expires; never without one. Returns false if the node stops first.

@@ -10,6 +10,7 @@ use cortado_sdk::publisher::{Events, Framer, Line};
 use cortado_stream::StreamPlan;
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
+use super::cloud_event::Attributes;
 use super::form::{Coding, Form};
 use crate::answer::Refused;
 use crate::body::BODY_BYTES;
@@ -34,6 +35,12 @@ impl Limits {
 
     fn events(self) -> usize {
         self.bytes / BYTES_PER_EVENT
+    }
+
+    /// Refuses a request with so many events, if they are too many.
+    pub(super) fn check_events(self, count: usize) -> Result<(), Refused> {
+        let most = self.events();
+        if count <= most { Ok(()) } else { Err(too_large(&format!("{most} events"))) }
     }
 
     pub(super) fn too_many_bytes(self) -> Refused {
@@ -64,18 +71,20 @@ impl Framed {
         body: Bytes,
         limits: Limits,
     ) -> Result<Self, Refused> {
-        let body = unpacked(form.coding, body, limits)?;
-        let decoded = |body| form.charset.decode(Cursor::new(body)).map_err(unreadable);
-        let Some(attributes) = &form.cloud_event else {
-            return Self::of_text(plan, body.len(), decoded(body)?, limits);
-        };
-        let mut data = Vec::new();
-        if attributes.has_bytes() {
-            data.extend_from_slice(&body);
-        } else {
-            decoded(body)?.read_to_end(&mut data).map_err(unreadable)?;
+        if form.cloud_event.is_some() {
+            let event = text_of(form, body, limits)?;
+            return Self::of_text(plan, event.len(), &event[..], limits);
         }
-        Self::of_text(plan, data.len(), &attributes.event(&data)?[..], limits)
+        let body = unpacked(form.coding, body, limits)?;
+        let bytes = body.len();
+        let text = form.charset.decode(Cursor::new(body)).map_err(unreadable)?;
+        Self::of_text(plan, bytes, text, limits)
+    }
+
+    /// Adds an event that is one line of JSON, as if it stood on a line of its own.
+    pub(super) fn push(&mut self, plan: &StreamPlan, event: &str) {
+        Events::push_to(&mut self.batches, Line::new(plan, Rules::NEWEST, event.as_bytes()));
+        self.lines.push(self.lines.len() as u64 + 1);
     }
 
     /// Frames a text of about so many bytes.
@@ -99,9 +108,7 @@ impl Framed {
                 0 => framer.finish(&mut keep),
                 _ => framer.push(&piece[..len], &mut keep),
             }
-            if framed.lines.len() > limits.events() {
-                return Err(too_large(&format!("{} events", limits.events())));
-            }
+            limits.check_events(framed.lines.len())?;
             if len == 0 {
                 break;
             }
@@ -123,6 +130,21 @@ impl Framed {
     /// The events, in order.
     pub(super) fn events(&self) -> impl Iterator<Item = Line<'_>> {
         self.batches.iter().flat_map(Events::lines)
+    }
+}
+
+/// All of a body, unpacked and decoded. A CloudEvent in binary mode becomes a structured one.
+pub(super) fn text_of(form: &Form, body: Bytes, limits: Limits) -> Result<Vec<u8>, Refused> {
+    let (body, mut text) = (unpacked(form.coding, body, limits)?, Vec::new());
+    if form.cloud_event.as_ref().is_some_and(Attributes::has_bytes) {
+        text.extend_from_slice(&body);
+    } else {
+        let decoded = form.charset.decode(Cursor::new(body));
+        decoded.and_then(|mut decoded| decoded.read_to_end(&mut text)).map_err(unreadable)?;
+    }
+    match &form.cloud_event {
+        Some(attributes) => attributes.event(&text),
+        None => Ok(text),
     }
 }
 

@@ -59,13 +59,17 @@ impl Key {
         Framed { batches, lines }
     }
 
-    /// A UUID of version 8 (RFC 9562), from a hash of the key and of what tells an event from the others.
-    fn id(&self, event: &str) -> Uuid {
-        let hash = digest(&SHA256, format!("{event}\0{}", self.0).as_bytes());
-        let mut bytes = [0; 16];
-        bytes.copy_from_slice(&hash.as_ref()[..16]);
-        Builder::from_custom_bytes(bytes).into_uuid()
+    /// An id from the key, and from what tells an event from the others.
+    pub(super) fn id(&self, event: &str) -> Uuid {
+        uuid_of(&format!("{event}\0{}", self.0))
     }
+}
+
+/// A UUID of version 8 (RFC 9562), from the hash of a text.
+pub(super) fn uuid_of(text: &str) -> Uuid {
+    let mut bytes = [0; 16];
+    bytes.copy_from_slice(&digest(&SHA256, text.as_bytes()).as_ref()[..16]);
+    Builder::from_custom_bytes(bytes).into_uuid()
 }
 
 /// An object with an id; `None` if it has one. Of a compound id only the last field is added.

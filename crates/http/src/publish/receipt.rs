@@ -1,10 +1,12 @@
-//! The answer to a request whose events are durable.
+//! The answers to a post: for events that are durable, and for those that a strict request may not have.
 
 use cortado_protocol::stream::Place;
 use cortado_sdk::publisher::{Events, Stored};
-use cortado_stream::{Kind, StreamPlan, TOO_LATE, dead_letters};
+use cortado_stream::StreamPlan;
 use serde::Serialize;
 use utoipa::ToSchema;
+
+use crate::invalid::{Flaw, Invalid, flaws};
 
 /// Most dead letters that a receipt lists.
 const LISTED: usize = 4_096;
@@ -63,25 +65,13 @@ impl Receipt {
     }
 
     fn add(&mut self, plan: &StreamPlan, events: &Events, stored: &Stored, lines: &[u64]) {
-        // Repeats the mapper's check, which depends on nothing else.
-        let invalid = match stored.is_all_valid {
-            true => Vec::new(),
-            false => dead_letters(plan, &stored.schemas, stored.sent_at_ms, events.payload()),
-        };
-        let mut invalid = invalid.into_iter().peekable();
-        for (position, event) in (0..).zip(events.lines()) {
+        for (position, flaw) in (0..).zip(flaws(plan, events, stored)) {
             self.received += 1;
-            let (kind, reason, path) = match invalid.next_if(|letter| letter.position == position) {
-                Some(letter) => (letter.kind, letter.reason, letter.path),
-                None if stored.is_too_late(plan, &event) => {
-                    self.too_late += 1;
-                    (Kind::Validation, TOO_LATE.to_owned(), String::new())
-                }
-                None => {
-                    self.accepted += 1;
-                    continue;
-                }
+            let Some(Flaw { kind, reason, path, is_too_late }) = flaw else {
+                self.accepted += 1;
+                continue;
             };
+            self.too_late += usize::from(is_too_late);
             self.dead_count += 1;
             if self.dead.len() < LISTED {
                 let id =
@@ -89,6 +79,54 @@ impl Receipt {
                 let (line, event) = (lines[self.received - 1], self.received);
                 self.dead.push(NotValid { line, event, id, output: kind.output(), reason, path });
             }
+        }
+    }
+
+    /// Whether all events count.
+    pub(super) const fn is_clean(&self) -> bool {
+        self.dead_count == 0
+    }
+}
+
+/// Why a request was refused. If it is strict and has invalid events, it names them.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct StrictProblem {
+    /// What happened and what to do, as a sentence.
+    error: String,
+    /// How many events are not valid, or too late.
+    #[schema(required = false)]
+    invalid_count: usize,
+    /// The first 100 of them.
+    #[schema(required = false)]
+    invalid: Vec<InvalidEvent>,
+}
+
+/// An event for which a strict request is refused.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct InvalidEvent {
+    /// The line of the request on which it begins, from 1.
+    line: u64,
+    /// Its number among the events of the request, from 1.
+    event: usize,
+    /// Why it would not count.
+    reason: String,
+    /// Where in the event the reason is: a JSON Pointer (RFC 6901), or nothing.
+    path: String,
+}
+
+impl StrictProblem {
+    /// `lines` has the line of each event.
+    pub(super) fn of(invalid: Invalid, lines: &[u64]) -> Self {
+        let event = |(at, Flaw { reason, path, .. }): (usize, Flaw)| InvalidEvent {
+            line: lines[at],
+            event: at + 1,
+            reason,
+            path,
+        };
+        Self {
+            error: invalid.message(),
+            invalid_count: invalid.count,
+            invalid: invalid.listed.into_iter().map(event).collect(),
         }
     }
 }

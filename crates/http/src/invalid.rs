@@ -1,0 +1,116 @@
+//! The events of a request that do not count, and why.
+
+use cortado_sdk::publisher::{Events, Stored};
+use cortado_stream::{Kind, StreamPlan, TOO_LATE, dead_letters};
+
+/// Most invalid events that a refusal lists.
+const LISTED: usize = 100;
+
+/// Why an event does not count.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Flaw {
+    pub(crate) kind: Kind,
+    pub(crate) reason: String,
+    /// Where in the event the reason is: a JSON Pointer (RFC 6901), or nothing.
+    pub(crate) path: String,
+    /// Whether the event is valid, but its window is retired.
+    pub(crate) is_too_late: bool,
+}
+
+impl Flaw {
+    pub(crate) fn new(reason: impl Into<String>) -> Self {
+        Self {
+            kind: Kind::Validation,
+            reason: reason.into(),
+            path: String::new(),
+            is_too_late: false,
+        }
+    }
+
+    /// A flaw of a top-level field.
+    pub(crate) fn at(key: &str, reason: impl Into<String>) -> Self {
+        Self {
+            path: format!("/{}", key.replace('~', "~0").replace('/', "~1")),
+            ..Self::new(reason)
+        }
+    }
+
+    /// The keys of its path.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = String> {
+        self.path.split('/').skip(1).map(|key| key.replace("~1", "/").replace("~0", "~"))
+    }
+}
+
+/// For each event of a batch its flaw, if it has one.
+pub(crate) fn flaws<'b>(
+    plan: &'b StreamPlan,
+    events: &'b Events,
+    stored: &'b Stored,
+) -> impl Iterator<Item = Option<Flaw>> + 'b {
+    // The mapper's check, which depends on nothing else.
+    let letters = match stored.is_all_valid {
+        true => Vec::new(),
+        false => dead_letters(plan, &stored.schemas, stored.sent_at_ms, events.payload()),
+    };
+    let mut letters = letters.into_iter().peekable();
+    (0..).zip(events.lines()).map(move |(position, event)| {
+        match letters.next_if(|letter| letter.position == position) {
+            Some(letter) => {
+                Some(Flaw { kind: letter.kind, path: letter.path, ..Flaw::new(letter.reason) })
+            }
+            None => stored
+                .is_too_late(plan, &event)
+                .then(|| Flaw { is_too_late: true, ..Flaw::new(TOO_LATE) }),
+        }
+    })
+}
+
+/// The invalid events for which a request is refused.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Invalid {
+    /// The events of the request, valid or not.
+    pub(crate) received: usize,
+    /// How many of them are not valid.
+    pub(crate) count: usize,
+    /// The first ones, with their places in the request, from 0.
+    pub(crate) listed: Vec<(usize, Flaw)>,
+}
+
+impl Invalid {
+    /// Those among some batches, if these are stored on the same terms.
+    pub(crate) fn among(plan: &StreamPlan, batches: &[Events], terms: &Stored) -> Self {
+        batches.iter().flat_map(|events| flaws(plan, events, terms)).collect()
+    }
+
+    /// Takes the outcome of the next event.
+    pub(crate) fn push(&mut self, flaw: Option<Flaw>) {
+        self.count += usize::from(flaw.is_some());
+        let listed = flaw.filter(|_| self.listed.len() < LISTED);
+        self.listed.extend(listed.map(|flaw| (self.received, flaw)));
+        self.received += 1;
+    }
+
+    /// A sentence about the first one.
+    pub(crate) fn message(&self) -> String {
+        let Some((at, Flaw { reason, path, .. })) = self.listed.first() else {
+            return String::new();
+        };
+        let path = if path.is_empty() { String::new() } else { format!(" (at {path})") };
+        let which = match (self.received, self.count) {
+            (1, _) => "the event is not valid".to_owned(),
+            (all, 1) => format!("event {} of {all} is not valid", at + 1),
+            (all, count) => {
+                format!("{count} of {all} events are not valid, first event {}", at + 1)
+            }
+        };
+        format!("{which}: {reason}{path}; nothing was stored")
+    }
+}
+
+impl FromIterator<Option<Flaw>> for Invalid {
+    fn from_iter<I: IntoIterator<Item = Option<Flaw>>>(all: I) -> Self {
+        let mut invalid = Self::default();
+        all.into_iter().for_each(|flaw| invalid.push(flaw));
+        invalid
+    }
+}
