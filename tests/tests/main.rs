@@ -11,6 +11,7 @@ mod cuts;
 mod datasets;
 mod disk_faults;
 mod events;
+mod exports;
 mod finish_faults;
 mod forget;
 mod full_disk;

@@ -226,7 +226,7 @@ impl OpenFile {
 
     /// There is no further piece: checks that the file was read as it was submitted.
     fn check_end(&self, eof: bool) -> Result<Option<Piece>, Error> {
-        if !eof || self.source.consumed().unwrap_or(self.offset) != self.bytes {
+        if !eof || self.source.consumed() != self.bytes {
             return Err(self.changed("its length is another one"));
         }
         if !self.source.is_unchanged()? {
@@ -282,6 +282,7 @@ fn first_bytes(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
 
 #[cfg(test)]
 mod tests {
+    use cortado_engine::Conversion;
     use cortado_protocol::Rules;
 
     use super::*;
@@ -331,6 +332,17 @@ mod tests {
         };
         assert_eq!(first(Rules::V0).unwrap().unwrap().payload, &text[5..]);
         assert!(first(Rules::V1).unwrap_err().to_string().contains("is not UTF-8"));
+    }
+
+    #[test]
+    fn a_job_keeps_its_conversion() {
+        let (root, text) = (tempfile::tempdir().unwrap(), "id\n\u{feff}x\n");
+        for (conversion, expected) in [(Conversion::V1, "\u{feff}x\n"), (Conversion::V2, "x\n")] {
+            let mut reader = reader(&[("a.csv", text.to_owned())], root.path(), 1000);
+            reader.schema.files.conversion = conversion;
+            assert_eq!(reader.next_batch().unwrap().unwrap().payload, expected);
+            assert!(reader.next_batch().unwrap().is_none());
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod excerpt;
 mod first_line;
 mod given;
 mod guess;
+mod lookalikes;
 mod numbers;
 mod objects;
 mod records;
@@ -19,8 +20,8 @@ mod witnesses;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cortado_engine::sql::FileTable;
-use cortado_engine::{Format, TableSchema};
+use cortado_engine::sql::{FileRemarks, FileTable};
+use cortado_engine::{Conversion, Format, TableSchema};
 use cortado_protocol::Rules;
 use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
@@ -31,10 +32,14 @@ use self::given::Given;
 use self::guess::Guess;
 use crate::Error;
 use crate::error::without_plan;
+use crate::parquet::Shape;
 use crate::scan::Scanned;
 use crate::sniff::Look;
 use crate::sniff::sample::Findings;
 use crate::source::Source;
+
+/// The conversion for which files are described. A job must read them with it.
+pub const CONVERSION: Conversion = Conversion::V2;
 
 /// What the files of a pattern are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,6 +53,9 @@ pub struct Discovered {
     /// Whether some rows were not seen. These may have other keys, or values that contradict a type.
     #[serde(default)]
     pub is_sample: bool,
+    /// What else the planner should know.
+    #[serde(default)]
+    pub remarks: FileRemarks,
 }
 
 /// How files are looked at.
@@ -99,7 +107,7 @@ fn complete(
 ) -> Result<Discovered, Error> {
     let given = Given::parse(types)?;
     let mut table = described.schema(&[]).map_err(Error::BadInput)?;
-    table.files.rules = survey.rules;
+    (table.files.rules, table.files.conversion) = (survey.rules, CONVERSION);
     let (look, mut found) = Look::at(root, &mut table)?;
     let names = &look.listing.files;
     let mut contents = match table.files.format.unwrap_or_default() {
@@ -113,9 +121,14 @@ fn complete(
         let why = if warnings.is_empty() { "the files are empty" } else { &warnings };
         return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
     }
+    let remarks;
     match guess::types(&mut table, &contents, &given, &mut found) {
-        Ok(Guess { columns, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
-            described.columns = columns
+        Ok(Guess { columns, codes, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
+            let currencies =
+                contents.columns.all().iter().filter(|column| lookalikes::has_currencies(column));
+            let currencies = currencies.map(|column| column.name.clone()).collect();
+            described.columns = columns;
+            remarks = FileRemarks { codes, currencies, structs: contents.structs };
         }
         Err(error) if contents.is_whole => return Err(error),
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
@@ -134,7 +147,8 @@ fn complete(
         described.options.remove("units");
     }
     let all = Vec::from_iter(0..described.columns.len());
-    let table = described.schema(&all).map_err(Error::BadInput)?;
+    let mut table = described.schema(&all).map_err(Error::BadInput)?;
+    table.files.conversion = CONVERSION;
     let format = look.conclude(&table, &bound(&table, contents.headers), &mut found);
     found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
@@ -142,6 +156,7 @@ fn complete(
     Ok(Discovered {
         table: described,
         is_sample: !contents.is_whole,
+        remarks,
         note: format!("read {name} as {format}{colon}{}", found.words.join(", ")),
         warnings: found.warnings.iter().map(warning).collect(),
     })
@@ -154,18 +169,25 @@ fn of_parquet(
     found: &mut Findings,
 ) -> Result<Contents, Error> {
     let mut contents = Contents::of(Columns::default());
-    let mut left_out = BTreeSet::new();
+    let (mut left_out, mut structs) = (BTreeSet::new(), BTreeSet::new());
     for name in names {
         let schema = Source::parquet_schema(root, name)?;
-        let header: Vec<_> = schema.columns.iter().map(|(name, _)| name.clone()).collect();
-        for (column, (_, ty)) in contents.columns.place(&header).into_iter().zip(schema.columns) {
-            contents.columns.at(column).declare(ty);
-            contents.columns.at(column).may_have_nan = depth == Depth::AfterMisfit;
+        let header: Vec<_> = schema.columns.iter().map(|(name, ..)| name.clone()).collect();
+        for (at, (_, shape, ty)) in contents.columns.place(&header).into_iter().zip(schema.columns)
+        {
+            let column = contents.columns.at(at);
+            column.declare(ty);
+            // A column of the type null fits any other.
+            column.shapes.extend((ty.is_some() || shape != Shape::Plain).then_some(shape));
+            column.may_have_nan = depth == Depth::AfterMisfit;
         }
         contents.headers.push(FileSpec { name: name.clone(), bytes: 0, header: header.into() });
         contents.rows = contents.rows.saturating_add(schema.rows);
         left_out.extend(schema.left_out);
+        structs.extend(schema.structs);
     }
+    let is_free = |name: &String| contents.columns.all().iter().all(|column| column.name != *name);
+    contents.structs = structs.into_iter().filter(is_free).collect();
     found.warnings.extend(left_out.iter().map(|problem| format!("left out: {problem}")));
     Ok(contents)
 }

@@ -30,12 +30,13 @@ mod scan;
 mod sniff;
 mod source;
 mod text;
+mod tidy;
 mod work;
 mod workbook;
 
 pub use arriving::{Charset, unpack, unpack_zstd};
 pub use batches::{Batch, TableReader};
-pub use discover::{Depth, Discovered, Survey, discover};
+pub use discover::{CONVERSION, Depth, Discovered, Survey, discover};
 pub use error::Error;
 pub use scan::{compare, scan};
 pub use sniff::{Sniffed, sniff};

@@ -2,6 +2,8 @@
 //! group. In memory are at most two pages of each of these columns (one is their dictionary), and some
 //! rows of their values.
 
+mod fields;
+mod nested;
 mod pages;
 mod values;
 
@@ -17,10 +19,15 @@ use parquet::schema::types::SchemaDescriptor;
 
 use crate::converter::Converter;
 use crate::error::{Unreadable, invalid};
+pub(crate) use fields::Shape;
+use fields::{Field, Node};
+use nested::{Leaf, Nested};
 use values::Column;
 
 /// Rows whose values are read at once.
 const ROWS: usize = 4_096;
+/// The same with a nested column, whose texts are held together.
+const NESTED_ROWS: usize = 128;
 /// Most rows for each byte of a file. Equal values take little room: a thousand rows a byte or so.
 const MOST_RATIO: u64 = 100_000;
 
@@ -40,14 +47,18 @@ pub(super) fn packed_again(archive: &str) -> Unreadable {
 enum Origin {
     /// In this leaf of the schema. Times of 96 bits are in UTC, which matters only to a column with a zone.
     Leaf { leaf: usize, has_zone: bool },
+    /// In the leaves of this field.
+    Nested(Field),
     /// All rows have this one.
     Constant(Option<String>),
 }
 
 /// What the footer of a Parquet file says.
 pub(super) struct Schema {
-    /// The columns that can be read, in order. A column of the type null has no type.
-    pub(super) columns: Vec<(String, Option<Type>)>,
+    /// The columns that can be read, in order, with the types of their values or items. The type null is no type.
+    pub(super) columns: Vec<(String, Shape, Option<Type>)>,
+    /// The structs, whose fields are among these columns.
+    pub(super) structs: Vec<String>,
     /// Why the others can't be read.
     pub(super) left_out: Vec<String>,
     pub(super) rows: u64,
@@ -61,28 +72,23 @@ impl Schema {
     pub(super) fn of(file: &File) -> Result<Self, Unreadable> {
         let (metadata, rows) = footer(file)?;
         let schema = metadata.file_metadata().schema_descr();
-        let mut plain: Vec<_> = fields(schema, true)?
-            .into_iter()
-            .filter_map(|(name, leaf)| Some((leaf?, name)))
-            .collect();
-        plain.sort_unstable();
-        let (mut columns, mut left_out) = (Vec::new(), Vec::new());
-        for (leaf, name) in &plain {
-            match values::usual_type(&schema.column(*leaf)) {
-                _ if plain.iter().filter(|(_, other)| other == name).count() > 1 => {
+        let all = fields::all(schema, true)?;
+        let (mut columns, mut structs, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
+        for (name, field) in &all {
+            let types = field.leaves.clone().map(|leaf| values::usual_type(&schema.column(leaf)));
+            match (&field.node, types.collect::<Result<Vec<_>, _>>()) {
+                (Node::Struct(_), types) => structs.extend(types.ok().map(|_| name.clone())),
+                _ if all.iter().filter(|(other, _)| other == name).count() > 1 => {
                     left_out.push(format!("two columns are called '{name}'"));
                 }
-                Ok(ty) => columns.push((name.clone(), ty)),
-                Err(problem) => left_out.push(problem.0),
+                (_, Ok(types)) => {
+                    columns.push((name.clone(), field.shape(), types.first().copied().flatten()));
+                }
+                (Node::Leaf, Err(problem)) => left_out.push(problem.0),
+                (_, Err(problem)) => left_out.push(format!("in '{name}', {problem}")),
             }
         }
-        let repeated =
-            (0..schema.num_columns()).filter(|leaf| schema.column(*leaf).max_rep_level() > 0);
-        left_out.extend(repeated.map(|leaf| {
-            let name = schema.get_column_root(leaf).name();
-            format!("column '{name}' has lists or maps, which can't be read")
-        }));
-        Ok(Self { columns, left_out, rows })
+        Ok(Self { columns, structs, left_out, rows })
     }
 }
 
@@ -112,15 +118,20 @@ impl Rows {
         let (metadata, _) = footer(&file)?;
         let (layout, origins) = origins(metadata.file_metadata().schema_descr(), name, table)?;
         for origin in &origins {
-            if let Origin::Leaf { leaf, .. } = origin {
-                metadata.row_groups().iter().try_for_each(|group| check_column(group, *leaf))?;
+            let leaves = match origin {
+                Origin::Leaf { leaf, .. } => *leaf..leaf + 1,
+                Origin::Nested(field) => field.leaves.clone(),
+                Origin::Constant(_) => continue,
+            };
+            for leaf in leaves {
+                metadata.row_groups().iter().try_for_each(|group| check_column(group, leaf))?;
             }
         }
         let kind = |origin: &Origin| match origin {
             Origin::Leaf { leaf, .. } => {
                 values::kind(&metadata.file_metadata().schema_descr().column(*leaf))
             }
-            Origin::Constant(_) => Ok(Kind::Text),
+            Origin::Nested(_) | Origin::Constant(_) => Ok(Kind::Text),
         };
         let batch = Columns::new(origins.iter().map(kind).collect::<Result<Vec<_>, _>>()?);
         Ok(Self {
@@ -145,22 +156,39 @@ impl Rows {
             };
             self.next_group += 1;
             self.left = usize::try_from(group.num_rows())?;
-            let open = |origin: &Origin| match origin {
-                Origin::Constant(value) => Ok(values::constant(value.clone())),
-                Origin::Leaf { leaf, has_zone } => {
-                    let column = group.column(*leaf);
-                    let pages = pages::open(&self.file, column, self.left)?;
-                    values::column(column.column_descr_ptr(), pages, *has_zone)
-                }
+            let entries = |leaf: usize, has_zone| {
+                let column = group.column(leaf);
+                let pages = pages::open(&self.file, column, self.left)?;
+                values::column(column.column_descr_ptr(), pages, has_zone)
+            };
+            let leaf_of_nested = |leaf| {
+                let column = group.column(leaf).column_descr();
+                let described =
+                    values::kind(column).and_then(|kind| Ok((kind, values::usual_type(column)?)));
+                let (kind, ty) = described.map_err(|problem| ParquetError::General(problem.0))?;
+                Ok::<_, ParquetError>(Leaf::new(entries(leaf, false)?, kind, ty))
+            };
+            let open = |origin: &Origin| -> Result<Box<dyn Column>, ParquetError> {
+                Ok(match origin {
+                    Origin::Constant(value) => values::constant(value.clone()),
+                    Origin::Leaf { leaf, has_zone } => entries(*leaf, *has_zone)?,
+                    Origin::Nested(field) => {
+                        let leaves =
+                            field.leaves.clone().map(leaf_of_nested).collect::<Result<_, _>>()?;
+                        Box::new(Nested::new(field.clone(), leaves))
+                    }
+                })
             };
             self.columns = self.origins.iter().map(open).collect::<Result<_, _>>()?;
         }
-        let rows = self.left.min(ROWS);
+        let is_nested = self.origins.iter().any(|origin| matches!(origin, Origin::Nested(_)));
+        let rows = self.left.min(if is_nested { NESTED_ROWS } else { ROWS });
         (self.left, self.at) = (self.left - rows, 0);
         self.weights.clear();
         self.weights.resize(rows, self.columns.iter().map(|column| column.weight()).sum());
-        self.columns.iter_mut().try_for_each(|column| column.read(&mut self.weights))?;
-        Ok(true)
+        let read = self.columns.iter_mut().try_for_each(|column| column.read(&mut self.weights));
+        // Another thread may ask for the next batch before it hears of the error.
+        read.inspect_err(|_| self.weights.clear()).map(|()| true)
     }
 }
 
@@ -231,37 +259,12 @@ fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), Unreadable>
     if start < 0 || column.compressed_size() < 0 {
         return Err(damaged(&ParquetError::General(format!("column '{name}' is nowhere"))));
     }
-    if column.num_values() != group.num_rows() {
+    if column.num_values() != group.num_rows() && column.column_descr().max_rep_level() == 0 {
         let (values, rows) = (column.num_values(), group.num_rows());
         let what = format!("column '{name}' has {values} values for {rows} rows");
         return Err(damaged(&ParquetError::General(what)));
     }
     Ok(())
-}
-
-/// The names of a schema's columns, with their leaves if they are plain. A field within fields follows `with_nested`,
-/// and has its path as its name, with points.
-fn fields(
-    schema: &SchemaDescriptor,
-    with_nested: bool,
-) -> Result<Vec<(String, Option<usize>)>, Unreadable> {
-    let fields = schema.root_schema().get_fields();
-    if fields.is_empty() {
-        return Err(Unreadable("the file has no columns".to_owned()));
-    }
-    let mut names: Vec<_> = fields.iter().map(|field| field.name().to_owned()).collect();
-    let plain = (0..schema.num_columns()).filter(|leaf| schema.column(*leaf).max_rep_level() == 0);
-    let mut leaves = vec![None; names.len()];
-    for leaf in plain {
-        let (root, name) = (schema.get_column_root_idx(leaf), schema.column(leaf).path().string());
-        if fields[root].is_primitive() {
-            leaves[root] = Some(leaf);
-        } else if with_nested && !names[..fields.len()].contains(&name) {
-            names.push(name);
-            leaves.push(Some(leaf));
-        }
-    }
-    Ok(names.into_iter().zip(leaves).collect())
 }
 
 /// Finds the table's columns in a schema.
@@ -270,8 +273,8 @@ fn origins(
     path: &str,
     table: &TableSchema,
 ) -> Result<(Layout, Vec<Origin>), Unreadable> {
-    let (names, leaves): (Vec<_>, Vec<_>) =
-        fields(schema, table.files.rules.checks_files())?.into_iter().unzip();
+    let (names, fields): (Vec<_>, Vec<_>) =
+        fields::all(schema, table.files.rules.checks_files())?.into_iter().unzip();
     let layout =
         table.bind_file(path, &names.into()).map_err(|error| Unreadable(error.to_string()))?;
     let mut origins = vec![Origin::Constant(None); table.columns.len()];
@@ -279,13 +282,30 @@ fn origins(
         origins[*column] = Origin::Constant(filler.text().map(str::to_owned));
     }
     for &(field, column) in layout.columns() {
-        let name = &layout.header()[field];
-        let leaf = leaves[field].ok_or_else(|| {
-            Unreadable(format!("column '{name}' has lists or fields of its own; only plain columns can be read, also within others as '{name}.FIELD'"))
-        })?;
-        values::check(&schema.column(leaf), &table.columns[column])?;
-        let has_zone = table.columns[column].has_zone() && table.files.rules.checks_files();
-        origins[column] = Origin::Leaf { leaf, has_zone };
+        let (name, field, wanted) =
+            (&layout.header()[field], &fields[field], &table.columns[column]);
+        origins[column] = match field.node {
+            Node::Leaf => {
+                let leaf = field.leaves.start;
+                values::check(&schema.column(leaf), wanted)?;
+                Origin::Leaf {
+                    leaf,
+                    has_zone: wanted.has_zone() && table.files.rules.checks_files(),
+                }
+            }
+            _ if wanted.ty.ty == Type::Text => {
+                field
+                    .leaves
+                    .clone()
+                    .try_for_each(|leaf| values::kind(&schema.column(leaf)).map(drop))?;
+                Origin::Nested(field.clone())
+            }
+            _ => {
+                return Err(Unreadable(format!(
+                    "column '{name}' has lists or fields of its own: read it as text, or a field of it as '{name}.FIELD'"
+                )));
+            }
+        };
     }
     Ok((layout, origins))
 }

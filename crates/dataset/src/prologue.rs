@@ -95,8 +95,11 @@ impl Prologue {
         if let Some(fields) = sizes.iter().map(|(fields, _)| *fields).find(is_usual) {
             header.resize(fields, ROW_END.to_owned());
         }
-        if table.files.is_discovered() {
-            names::complete(&mut header);
+        match options.discovered.as_deref() {
+            Some(_) if options.conversion.is_first() => names::complete(&mut header, &[]),
+            // While the columns are being found, the headers of all files are completed together.
+            None | Some([]) => {}
+            Some(known) => names::complete(&mut header, known),
         }
         header.into()
     }

@@ -7,10 +7,11 @@ mod delimiter;
 mod dialect;
 mod format;
 pub(crate) mod numbers;
+mod preamble;
 pub(crate) mod quotes;
 pub(crate) mod sample;
 mod start;
-pub(crate) mod titles;
+mod titles;
 mod total;
 mod units;
 
@@ -144,7 +145,8 @@ impl Look {
     ) -> &'static str {
         let (Self { listing, samples }, format) = (self, table.files.format.unwrap_or_default());
         if format == Format::Csv {
-            found.warnings.extend(total::warning(table, samples));
+            found.warnings.extend(total::warnings(table, samples));
+            found.warnings.extend(start::marked_rows(table, samples));
         }
         columns::of_headers(table, headers, found);
         if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
@@ -223,6 +225,7 @@ fn kind_words(kind: &Kind) -> impl Iterator<Item = String> {
         kind.sheet.as_ref().map(|sheet| format!("sheet '{sheet}'")),
         (kind.compression != Compression::None).then(|| kind.compression.name().to_owned()),
         (kind.encoding != UTF_8).then(|| kind.encoding.name().to_owned()),
+        kind.is_log.then(|| "a W3C log".to_owned()),
         kind.returns.then(|| "lines end with CR".to_owned()),
     ];
     words.into_iter().flatten()

@@ -1,7 +1,7 @@
 //! The text of a file: unpacked, as UTF-8, with line feeds at its line ends. Files of NDJSON and Parquet
 //! are converted. Readers of a dataset get every file through it.
 //!
-//! A plain UTF-8 file of CSV is read as it is. The choice depends on the file's first bytes and the plan
+//! A reader can jump within a plain file of UTF-8. The choice depends on the file's first bytes and the plan
 //! only, so a file always gives the same text.
 
 use std::fs::File;
@@ -17,7 +17,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use super::converter::Converted;
 use super::footer::WithoutFooter;
 use super::text::{LineFeeds, Transcoded, has_only_returns};
-use super::{archive, compressed, foreign, json_array, ndjson, parquet, workbook};
+use super::{archive, compressed, foreign, json_array, ndjson, parquet, tidy, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
@@ -59,10 +59,13 @@ pub(super) struct Kind {
     pub(super) encoding: &'static Encoding,
     /// Whether lines end in carriage returns alone.
     pub(super) returns: bool,
+    /// Whether it is a log in the W3C's extended format.
+    pub(super) is_log: bool,
 }
 
 enum Reader {
-    Plain(File),
+    /// The text from a place in a file on, and the options for the text at another place.
+    Plain(Stream, Arc<File>, Box<FileOptions>),
     Other(Stream),
     Converted(Converted),
 }
@@ -105,6 +108,7 @@ impl Source {
                 compression: Compression::None,
                 encoding: UTF_8,
                 returns: false,
+                is_log: false,
             },
             start: 0,
             layout: None,
@@ -115,11 +119,7 @@ impl Source {
     /// The rows of this text, which is NDJSON. The sample stays.
     fn ndjson(self, name: &str, table: &TableSchema) -> Self {
         let text: Stream = match self.reader {
-            Reader::Plain(file) => {
-                self.consumed.store(self.start, Ordering::Relaxed);
-                Box::new(Counted { file, bytes: Arc::clone(&self.consumed) })
-            }
-            Reader::Other(text) => text,
+            Reader::Plain(text, ..) | Reader::Other(text) => text,
             Reader::Converted(text) => Box::new(text),
         };
         let reader = Reader::Converted(Converted::new(ndjson::Lines::new(text, name, table)));
@@ -210,6 +210,7 @@ impl Source {
         if !is_plain
             || is_array(&head[mark..], options)
             || has_returns(&head[mark..], head.len() < SAMPLE_BYTES, options)
+            || tidy::is_extended_log(&head[mark..], options)
         {
             let raw = Counted { file, bytes: Arc::clone(&self.consumed) };
             return self.unpack(Box::new(raw), options, said);
@@ -217,9 +218,21 @@ impl Source {
         if options.rules.checks_files() {
             foreign::check(&head[..head.len().min(foreign::HEAD_BYTES)])?;
         }
-        self.start = file.seek(SeekFrom::Start(mark as u64))?;
-        (self.whole, self.reader) = (head.len() < SAMPLE_BYTES, Reader::Plain(file));
-        self.sample = head.split_off(mark);
+        (self.start, self.whole) = (mark as u64, head.len() < SAMPLE_BYTES);
+        tidy::lines(Box::new(Cursor::new(head.split_off(mark))), options)
+            .read_to_end(&mut self.sample)?;
+        self.read_plain(Arc::new(file), self.start, options.clone().into())
+    }
+
+    fn read_plain(
+        &mut self,
+        mut file: Arc<File>,
+        offset: u64,
+        options: Box<FileOptions>,
+    ) -> io::Result<()> {
+        self.consumed.store(file.seek(SeekFrom::Start(offset))?, Ordering::Relaxed);
+        let bytes = Counted { file: Arc::clone(&file), bytes: Arc::clone(&self.consumed) };
+        self.reader = Reader::Plain(tidy::lines(Box::new(bytes), &options), file, options);
         Ok(())
     }
 
@@ -257,8 +270,11 @@ impl Source {
         if self.kind.returns {
             text = Box::new(LineFeeds::new(text));
         }
+        text = tidy::lines(text, options);
         if is_array(&sample, options) {
             text = Box::new(json_array::Elements::new(text));
+        } else if tidy::is_extended_log(&sample, options) {
+            (text, self.kind.is_log) = (tidy::extended_log(text), true);
         }
         self.take_text(text, options)
     }
@@ -281,14 +297,9 @@ impl Source {
         if self.whole {
             return Some(self.sample);
         }
-        let most = match &mut self.reader {
-            Reader::Plain(file) => file
-                .seek(SeekFrom::End(-(SAMPLE_BYTES as i64) / 8))
-                .map(|_| SAMPLE_BYTES as u64)
-                .ok()?,
-            Reader::Other(_) | Reader::Converted(_) => {
-                RATIO * std::mem::replace(budget, budget.checked_sub(self.bytes)?)
-            }
+        let most = match self.jump(self.bytes.saturating_sub(SAMPLE_BYTES as u64 / 8)).ok()? {
+            true => SAMPLE_BYTES as u64,
+            false => RATIO * std::mem::replace(budget, budget.checked_sub(self.bytes)?),
         };
         let mut text = Vec::new();
         ((self.read(&mut text, most).ok()? as u64) < most)
@@ -300,9 +311,9 @@ impl Source {
     /// # Errors
     /// If the system fails.
     pub(super) fn jump(&mut self, offset: u64) -> Result<bool, Error> {
-        let Reader::Plain(file) = &mut self.reader else { return Ok(false) };
-        let moved = file.seek(SeekFrom::Start(offset));
-        moved.map(|_| true).map_err(|source| Error::io("read", &self.path, source))
+        let Reader::Plain(_, file, options) = &self.reader else { return Ok(false) };
+        let moved = self.read_plain(Arc::clone(file), offset, options.clone());
+        moved.map(|()| true).map_err(|source| Error::io("read", &self.path, source))
     }
 
     /// The first bytes of the text before it is converted, and whether they are all. Of a Parquet file
@@ -337,8 +348,7 @@ impl Source {
 
     fn reader(&mut self) -> &mut dyn Read {
         match &mut self.reader {
-            Reader::Plain(file) => file,
-            Reader::Other(reader) => reader,
+            Reader::Plain(reader, ..) | Reader::Other(reader) => reader,
             Reader::Converted(reader) => reader,
         }
     }
@@ -363,11 +373,13 @@ impl Source {
     }
 
     /// Bytes of the file that were read, once its text has ended.
-    pub(super) fn consumed(&self) -> Option<u64> {
-        match self.reader {
-            Reader::Plain(_) => None,
-            Reader::Other(_) | Reader::Converted(_) => Some(self.consumed.load(Ordering::Relaxed)),
-        }
+    pub(super) fn consumed(&self) -> u64 {
+        self.consumed.load(Ordering::Relaxed)
+    }
+
+    /// Whether it can [jump](Source::jump).
+    pub(super) const fn is_plain(&self) -> bool {
+        matches!(self.reader, Reader::Plain(..))
     }
 }
 

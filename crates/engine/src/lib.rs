@@ -45,10 +45,10 @@ pub use cortado_exec::typed_rows::{ResultValue, TypedRows};
 pub use cortado_expr::CompileError;
 pub use cortado_expr::fuel::{Budget, STACK_BYTES, lend_stack};
 pub use cortado_formats::columns;
-pub use cortado_formats::decode::Misspelled;
+pub use cortado_formats::decode::{Misspelled, is_code};
 pub use cortado_formats::schema::{
-    ColumnSchema, Compression, FileOptions, FilePattern, Filler, Format, HeaderError, Layout,
-    PlanError, TableSchema,
+    ColumnSchema, Compression, Conversion, FileOptions, FilePattern, Filler, Format, HeaderError,
+    Layout, PlanError, TableSchema,
 };
 pub use cortado_types::budget::{MAP_BYTES, MapError, mebi};
 use cortado_types::calendar;

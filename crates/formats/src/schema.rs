@@ -7,9 +7,9 @@ mod layout;
 mod pattern;
 pub mod tables;
 
-pub use discovered::FileTable;
+pub use discovered::{FileRemarks, FileTable};
 pub use document::PlanError;
-pub use files::{Compression, FileOptions, Format};
+pub use files::{Compression, Conversion, FileOptions, Format};
 pub use layout::{Filler, HeaderError, Layout};
 pub use pattern::FilePattern;
 pub use tables::{ColumnSchema, TableSchema};

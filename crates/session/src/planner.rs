@@ -21,7 +21,7 @@ use cortado_sdk::Error;
 
 use self::pins::why_gone;
 use self::wanted::searched;
-use crate::files::{Files, Seen};
+use crate::files::{Files, Seen, flatten, has_nested};
 use crate::finder::Finder;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
@@ -142,6 +142,9 @@ impl Planner {
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
                     let survey = Survey { depth, rules: txn.rules().await? };
                     files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
+                    if has_nested(&sources.catalog) && !txn.has_protocol_25().await? {
+                        flatten(&mut sources.catalog);
+                    }
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {

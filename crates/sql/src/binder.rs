@@ -11,6 +11,7 @@ mod declared;
 mod error;
 mod expanding;
 mod expression;
+mod files;
 mod findings;
 mod frame;
 mod from;
@@ -77,7 +78,9 @@ const COLUMNS: usize = 1_024;
 pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unprepared> {
     let mut binder = Binder::new(catalog);
     binder.found.now_us = catalog.context.as_ref().map(|context| context.now_us);
-    binder.work(work).map(|()| (binder.plan, binder.found))
+    binder.work(work)?;
+    binder.note_sums();
+    Ok((binder.plan, binder.found))
 }
 
 /// Like [`bind`], for all values of some parameters that have this [signature](cortado_expr::Parameters::signature). `None`

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cortado_formats::schema::FileTable;
+use cortado_formats::schema::{Conversion, FileRemarks, FileTable};
 use cortado_logical::{StoredTable, StreamTable, ViewTable};
 use cortado_types::{Context, Language, Settings, Type};
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,12 @@ pub struct Catalog {
     /// The rules that choose the stages.
     #[serde(default, skip_serializing_if = "Optimizer::is_first")]
     pub optimizer: Optimizer,
+    /// How the client turns the files into batches. Nodes need not know this.
+    #[serde(default, skip_serializing_if = "Conversion::is_first")]
+    pub conversion: Conversion,
+    /// What was seen in the files of each pattern.
+    #[serde(skip)]
+    pub remarks: BTreeMap<String, FileRemarks>,
     /// The patterns of which only a sample was seen.
     #[serde(skip)]
     pub sampled: BTreeSet<String>,

@@ -42,7 +42,9 @@ impl Printer {
             None if format == Some(RowFormat::Parquet) => Err(Error::BadInput(
                 "--format parquet writes a file, and none is named; say --out FILE".to_owned(),
             )),
-            out => printer.check_destination(out.as_deref()).map(|()| printer),
+            out => printer
+                .check_destination(out.as_deref(), printer.format_of(out.as_deref()))
+                .map(|()| printer),
         }
     }
 
@@ -65,13 +67,15 @@ impl Printer {
     /// Checks before a statement runs that its rows can be written.
     pub(super) fn check_statement(&self, statement: &Statement) -> Result<(), Error> {
         match statement {
-            Statement::Copy { to, .. } => self.check_destination(Some(to.as_ref())),
+            Statement::Copy { to, .. } => {
+                self.check_destination(Some(to.as_ref()), self.format_of_copy(to.as_ref()))
+            }
             _ => Ok(()),
         }
     }
 
-    fn check_destination(&self, file: Option<&Path>) -> Result<(), Error> {
-        if self.spreadsheet && self.format_of(file) != RowFormat::Csv {
+    fn check_destination(&self, file: Option<&Path>, format: RowFormat) -> Result<(), Error> {
+        if self.spreadsheet && format != RowFormat::Csv {
             return Err(Error::BadInput(
                 "--spreadsheet is for CSV, and no other format".to_owned(),
             ));
@@ -97,17 +101,16 @@ impl Printer {
 
     /// The format of a file, or of standard output.
     fn format_of(&self, file: Option<&Path>) -> RowFormat {
-        let extension = file.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
-        let named = match extension.to_str() {
-            Some("parquet") => Some(RowFormat::Parquet),
-            Some("ndjson" | "jsonl" | "json") => Some(RowFormat::Ndjson),
-            _ => None,
-        };
-        self.format.or(named).unwrap_or(match file {
+        self.format.or(file.and_then(named_format)).unwrap_or(match file {
             None if self.output.json => RowFormat::Ndjson,
             None if !self.spreadsheet && io::stdout().is_terminal() => RowFormat::Table,
             _ => RowFormat::Csv,
         })
+    }
+
+    /// The format of the file of a `COPY`. `--format` is for what is printed, so it only stands in for an extension.
+    fn format_of_copy(&self, file: &Path) -> RowFormat {
+        named_format(file).unwrap_or_else(|| self.format_of(Some(file)))
     }
 
     /// Ends the print that is under way.
@@ -117,8 +120,12 @@ impl Printer {
 
     pub(super) fn print(&self, answer: &Answer, is_local: bool) -> Result<(), Error> {
         let note = match answer {
-            Answer::Rows(rows) => return self.rows(rows, self.out.as_deref()),
-            Answer::Copy { rows, to } => return self.rows(rows, Some(to.as_ref())),
+            Answer::Rows(rows) => {
+                return self.rows(rows, self.out.as_deref(), self.format_of(self.out.as_deref()));
+            }
+            Answer::Copy { rows, to } => {
+                return self.rows(rows, Some(to.as_ref()), self.format_of_copy(to.as_ref()));
+            }
             Answer::Plan(stages) => return self.plan(stages),
             Answer::Created { table, rows } => {
                 let until =
@@ -163,12 +170,12 @@ impl Printer {
             let blocks: Vec<_> = stages.iter().map(block).collect();
             return self.output.line(&blocks.join("\n"));
         }
-        self.rows(&Stage::table(stages, &std::env::temp_dir())?, self.out.as_deref())
+        let file = self.out.as_deref();
+        self.rows(&Stage::table(stages, &std::env::temp_dir())?, file, self.format_of(file))
     }
 
     /// Writes rows to a file, which appears when it is complete, or to standard output.
-    fn rows(&self, rows: &Rows, file: Option<&Path>) -> Result<(), Error> {
-        let format = self.format_of(file);
+    fn rows(&self, rows: &Rows, file: Option<&Path>, format: RowFormat) -> Result<(), Error> {
         let Some(path) = file else {
             let mut out = LineWriter::with_capacity(1 << 20, StandardOutput(self.output));
             let mut out = BufWriter::with_capacity(1 << 16, &mut out);
@@ -250,6 +257,16 @@ fn object_at(path: &Path) -> Result<Option<(Bucket, &str)>, Error> {
 }
 
 /// Whether a path is a pipe, a device or a link, which a new file must not replace.
+/// The format that a file's extension names.
+fn named_format(file: &Path) -> Option<RowFormat> {
+    match file.extension()?.to_ascii_lowercase().to_str()? {
+        "csv" => Some(RowFormat::Csv),
+        "parquet" => Some(RowFormat::Parquet),
+        "ndjson" | "jsonl" | "json" => Some(RowFormat::Ndjson),
+        _ => None,
+    }
+}
+
 fn is_device(path: &Path) -> bool {
     !path.is_dir() && fs::symlink_metadata(path).is_ok_and(|data| !data.is_file())
 }

@@ -1,12 +1,13 @@
 //! The columns of all files of a pattern, with the values that were seen in each.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use cortado_engine::Type;
 use cortado_protocol::job::FileSpec;
 use percent_encoding::percent_decode_str;
 
 use super::witnesses::Witnesses;
+use crate::parquet::Shape;
 
 /// What databases export for null. Among values that are no texts, these have no other meaning.
 pub(super) const MARKERS: [&str; 4] = ["NULL", "Null", "null", "\\N"];
@@ -26,6 +27,10 @@ pub(super) struct Contents {
     pub(super) has_sheets: bool,
     /// Whether they have one column, and blank lines.
     pub(super) has_blank_lines: bool,
+    /// The names of columns whose case alone tells them from others, by their spelling in the files.
+    pub(super) renamed: BTreeMap<String, String>,
+    /// The structs whose fields are columns.
+    pub(super) structs: Vec<String>,
 }
 
 impl Contents {
@@ -37,6 +42,8 @@ impl Contents {
             is_whole: true,
             has_sheets: false,
             has_blank_lines: false,
+            renamed: BTreeMap::new(),
+            structs: Vec::new(),
         }
     }
 }
@@ -47,6 +54,10 @@ pub(super) struct Column {
     pub(super) name: String,
     /// The type that the files give it.
     pub(super) declared: Option<Type>,
+    /// What each file has in it. Of lists, the declared type is that of the items.
+    pub(super) shapes: BTreeSet<Shape>,
+    /// Whether only the names of folders have it.
+    pub(super) is_folder: bool,
     /// Whether a file declares decimals.
     pub(super) has_decimals: bool,
     /// Whether its values are all strings of JSON.
@@ -171,7 +182,9 @@ impl Columns {
         };
         for (key, value) in folders.filter_map(|folder| folder.split_once('=')) {
             if seen.insert((key, value)) && folded(&text(key)).is_some() {
+                let count = self.all.len();
                 let column = self.place(&[text(key)])[0];
+                self.all[column].is_folder |= column == count;
                 self.all[column].add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()]);
             }
         }

@@ -103,7 +103,7 @@ fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Res
 /// Pieces of a file with about so many bytes together, and about the length of all its text.
 fn pieces(mut source: Source, share: u64) -> Result<(Vec<Piece>, u64), Error> {
     let share = share.max(SAMPLE_BYTES as u64 + 2 * PIECE_BYTES);
-    let jumps = source.consumed().is_none() && source.bytes >= share;
+    let jumps = source.is_plain() && source.bytes >= share;
     let first = piece(&mut source, if jumps { SAMPLE_BYTES as u64 } else { share }, true)?;
     let seen = first.text.len() as u64;
     if first.is_last {
@@ -111,7 +111,7 @@ fn pieces(mut source: Source, share: u64) -> Result<(Vec<Piece>, u64), Error> {
     }
     let (mut pieces, size) = (vec![first], source.bytes);
     if !jumps {
-        let measured = source.consumed().filter(|consumed| (1..size).contains(consumed));
+        let measured = Some(source.consumed()).filter(|consumed| (1..size).contains(consumed));
         let ratio = measured.map_or(USUAL_RATIO as f64, |packed| seen as f64 / packed as f64);
         return Ok((pieces, seen.max((size as f64 * ratio) as u64)));
     }

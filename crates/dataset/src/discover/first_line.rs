@@ -5,8 +5,7 @@ use cortado_engine::{TableSchema, unit};
 use super::columns::MARKERS;
 use super::times;
 use crate::Error;
-use crate::sniff::sample::{Findings, Sample};
-use crate::sniff::titles::is_period;
+use crate::sniff::sample::{Findings, Sample, is_period};
 
 /// Most records with which the first one is compared.
 const COMPARED_RECORDS: usize = 50;

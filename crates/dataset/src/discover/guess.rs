@@ -3,17 +3,18 @@
 use std::collections::BTreeSet;
 
 use cortado_engine::sql::FileTable;
-use cortado_engine::{ColumnSchema, TableSchema, Type};
+use cortado_engine::{ColumnSchema, TableSchema, Type, is_code};
 use cortado_protocol::Rules;
 
 use super::columns::{Column, Contents};
 use super::given::{Given, Wanted};
 use super::numbers::Numbers;
 use super::separators::{Separators, spellings};
-use super::times;
 use super::witnesses::is_uuid;
+use super::{lookalikes, times};
 use crate::Error;
 use crate::error::Untyped;
+use crate::parquet::Shape;
 use crate::sniff::numbers::Spelling;
 use crate::sniff::sample::Findings;
 use crate::text::is_bool;
@@ -24,6 +25,8 @@ const STRAY_WORDS: usize = 3;
 /// The names and types of all columns.
 pub(super) struct Guess {
     pub(super) columns: Vec<(String, toml::Value)>,
+    /// The columns that are texts because of a value such as `007`, each with that value.
+    pub(super) codes: Vec<(String, String)>,
     /// Whether more rows may give other types, even if no value contradicts these.
     pub(super) is_in_doubt: bool,
 }
@@ -43,10 +46,12 @@ pub(super) fn types(
     let as_numbers = |column: &Column| {
         let notation = (table.files.unit_of(&column.name), &spellings[..]);
         let numbers = Numbers::of(column.values(), &reader, notation)?;
-        let is_number = given.of(&column.name).map_or_else(
-            || !numbers.are_codes() && (!column.is_quoted || numbers.are_amounts()),
-            Wanted::is_number,
-        );
+        // Writers of JSON put a whole column in quotes if a number in it is long.
+        let is_meant = !column.is_quoted
+            || numbers.are_amounts()
+            || has_rules_3 && numbers.are_plain() && numbers.has_long(b'.');
+        let is_number =
+            given.of(&column.name).map_or(is_meant && !numbers.are_codes(), Wanted::is_number);
         (is_number && !numbers.fitting(&spellings).is_empty()).then_some(numbers)
     };
     let numbers = Vec::from_iter(columns.iter().map(as_numbers));
@@ -54,14 +59,19 @@ pub(super) fn types(
     let said = std::mem::take(&mut table.files.units);
     let mut chooser = Chooser {
         reader: &reader,
-        spelling: separators.usual,
+        spellings: &spellings,
+        days: columns.iter().filter_map(only_day).collect(),
         is_in_doubt: separators.is_in_doubt,
         has_rules_3,
         warnings: &mut found.warnings,
     };
-    let mut types = Vec::new();
+    let (mut types, mut codes) = (Vec::new(), Vec::new());
     for ((column, numbers), own) in columns.iter().zip(&numbers).zip(separators.columns) {
         let name = &column.name;
+        if let Some(described) = of_nested(column).filter(|_| given.of(name).is_none()) {
+            types.push((name.clone(), described));
+            continue;
+        }
         let spelled =
             numbers.as_ref().map(|numbers| own.clone().map(|(point, _)| (numbers, point)));
         let choice = match given.of(name) {
@@ -96,7 +106,28 @@ pub(super) fn types(
         let is_unseen = column.values().next().is_none();
         let is_empty = is_unseen && column.markers.is_empty() && !column.has_empty_texts;
         chooser.is_in_doubt |= given.of(name) == Some(&Wanted::Decimal(None));
-        if is_open && !contents.is_whole && (is_unseen || !choice.is_text()) {
+        let digits = (is_open && choice.is_text() && numbers.is_none())
+            .then(|| Numbers::of(column.values(), &reader, (None, &spellings)))
+            .flatten();
+        let code = column.values().find(|value| digits.is_some() && is_code(value, b'.'));
+        codes.extend(code.map(|code| (name.clone(), String::from_utf8_lossy(code).into_owned())));
+        if code.is_some() && has_rules_3 && column.is_folder && column.values().all(is_counter) {
+            keys.insert(
+                "otherwise".to_owned(),
+                Choice::from(Type::Int).described(toml::Table::new()),
+            );
+        }
+        if is_open
+            && column.is_quoted
+            && choice.is_number
+            && numbers.as_ref().is_some_and(|numbers| !numbers.are_amounts())
+        {
+            // With this key, a query that needs the text gets it.
+            keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
+        }
+        let may_get_long = column.is_quoted
+            && digits.is_some_and(|digits| digits.are_plain() && !digits.are_codes());
+        if is_open && !contents.is_whole && (is_unseen || may_get_long || !choice.is_text()) {
             keys.insert("guessed".to_owned(), true.into());
         } else if is_open && is_empty && has_rules_3 {
             keys.insert("empty".to_owned(), true.into());
@@ -108,7 +139,32 @@ pub(super) fn types(
             };
         types.push((name.clone(), described));
     }
-    Ok(Guess { columns: types, is_in_doubt: chooser.is_in_doubt })
+    Ok(Guess { columns: types, codes, is_in_doubt: chooser.is_in_doubt })
+}
+
+/// Whether a value may be a month, a day or an hour.
+fn is_counter(value: &[u8]) -> bool {
+    value.len() <= 3 && value.iter().all(u8::is_ascii_digit)
+}
+
+/// The description of a column of Parquet with lists, maps or structs. If the files disagree, it is their text.
+fn of_nested(column: &Column) -> Option<toml::Value> {
+    let seen_as = match Vec::from_iter(&column.shapes)[..] {
+        [] | [Shape::Plain] => return None,
+        [Shape::List] => Some(format!("{}[]", column.declared.unwrap_or(Type::Text))),
+        [Shape::Json] => Some("jsonb".to_owned()),
+        _ => None,
+    };
+    let keys = seen_as.map(|ty| (FileTable::AS.to_owned(), ty.into()));
+    Some(Choice::from(Type::Text).described(toml::Table::from_iter(keys)))
+}
+
+/// How a column writes days, if its values leave no doubt about that.
+fn only_day(column: &Column) -> Option<&'static str> {
+    match times::find(column.values())[..] {
+        [only] => only.day(),
+        _ => None,
+    }
 }
 
 /// A column that reads any number.
@@ -136,6 +192,13 @@ impl Choice {
         self.name == Type::Text.to_string()
     }
 
+    fn only_format(&self) -> Option<&str> {
+        match self.format.as_ref()? {
+            toml::Value::Array(formats) if formats.len() == 1 => formats[0].as_str(),
+            format => format.as_str(),
+        }
+    }
+
     /// Whether results may write the values of a column otherwise than the files do.
     fn rewrites(&self, column: &Column) -> bool {
         let is_iso_date = |value: &[u8]| matches!(value, [_, _, _, _, b'-', _, _, b'-', _, _]);
@@ -160,8 +223,10 @@ type Spelled<'n> = Result<(&'n Numbers<'n>, u8), Untyped>;
 struct Chooser<'c> {
     /// A column that reads any number.
     reader: &'c ColumnSchema,
-    /// The usual one of the table's numbers.
-    spelling: Spelling,
+    /// Those that the table's numbers may have.
+    spellings: &'c [Spelling],
+    /// How the columns that leave no doubt write days.
+    days: BTreeSet<&'static str>,
     is_in_doubt: bool,
     has_rules_3: bool,
     warnings: &'c mut Vec<String>,
@@ -201,7 +266,8 @@ impl Chooser<'_> {
                  '{name}=decimal(38, SCALE)' reads all as decimals"
             ));
         }
-        if let Ok(Choice { name: ty, format: Some(toml::Value::String(format)), .. }) = &guessed
+        if let Ok(choice @ Choice { name: ty, .. }) = &guessed
+            && let Some(format) = choice.only_format()
             && format.contains("%y")
         {
             self.warnings.push(format!(
@@ -239,7 +305,9 @@ impl Chooser<'_> {
         }
 
         let ty = numbers.ty(point);
-        self.is_in_doubt |= ty != Type::Float && numbers.has_computed(point);
+        // Only long values show that a program has printed floats.
+        self.is_in_doubt |=
+            if ty == Type::Float { !numbers.has_long(point) } else { numbers.has_computed(point) };
         match ty {
             Type::Numeric(_) if self.has_rules_3 => Ok(ty),
             Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => Err(Untyped(
@@ -258,7 +326,7 @@ impl Chooser<'_> {
             Ok(Type::Bool.into())
         } else if column.values().all(is_uuid) {
             Ok(Type::Uuid.into())
-        } else if let Some(choice) = of_times(column).inspect_err(|_| self.is_in_doubt = true)? {
+        } else if let Some(choice) = self.of_times(column)? {
             Ok(choice)
         } else if column.values().all(times::is_time) {
             self.is_in_doubt = true;
@@ -279,21 +347,79 @@ impl Chooser<'_> {
         {
             Ok(Type::Text.into())
         } else {
-            self.stray_words(column).map_or(Ok(Type::Text.into()), Err)
+            let why = self.stray_words(column).or_else(|| self.unknown_spelling(column));
+            why.map_or(Ok(Type::Text.into()), Err)
         }
+    }
+
+    /// The type of a column of dates or timestamps. Fails if day and month can't be told apart.
+    fn of_times(&mut self, column: &Column) -> Result<Option<Choice>, Untyped> {
+        let fitting = times::find(column.values());
+        // With a list of formats, a query that needs the text gets it.
+        let choice = |spelling: &times::Spelling, may_be_text: bool| {
+            let format =
+                spelling.format.clone().map(|format| match may_be_text && self.has_rules_3 {
+                    true => vec![format].into(),
+                    false => format.into(),
+                });
+            Ok(Some(Choice { format, ..spelling.ty.into() }))
+        };
+        let [one, other] = match fitting[..] {
+            [] => return Ok(None),
+            [only] => return choice(only, only.day() == Some(times::SHORT_WITH_POINTS)),
+            [one, other, ..] => [one, other],
+        };
+        self.is_in_doubt = true;
+        let is_shown =
+            |spelling: &&times::Spelling| spelling.day().is_some_and(|day| self.days.contains(day));
+        if let [shown] = Vec::from_iter([one, other].into_iter().filter(is_shown))[..] {
+            return choice(shown, true);
+        }
+        let example = String::from_utf8_lossy(column.values().next().unwrap_or_default());
+        let [one, other] = [one, other].map(|spelling| {
+            let format = spelling.format.as_deref().unwrap_or_default();
+            format!("--types '{}={}({format})'", column.name, spelling.ty)
+        });
+        Err(Untyped(format!(
+            "has {example}, whose parts can be read in more than one order; say {one} or {other}"
+        )))
+    }
+
+    /// The reason, if all values look like dates or amounts.
+    fn unknown_spelling(&self, column: &Column) -> Option<Untyped> {
+        let name = &column.name;
+        if column.values().all(lookalikes::is_date) {
+            let example = String::from_utf8_lossy(column.values().next()?);
+            return Some(Untyped(format!(
+                "has dates such as {example} in an unknown spelling, so it is compared by its characters; give their \
+                 format, as in --types '{name}=date(%d-%b-%y)', or convert them in the query"
+            )));
+        }
+        let numbers =
+            column.values().map(lookalikes::number_of_amount).collect::<Option<Vec<_>>>()?;
+        let example =
+            column.values().zip(&numbers).find(|(_, number)| lookalikes::has_fraction(number))?.0;
+        Numbers::of(numbers.into_iter(), self.reader, (None, self.spellings))?;
+        let advice = match Numbers::of(column.values(), self.reader, (None, self.spellings)) {
+            Some(_) => format!("--types '{name}=decimal' reads them as numbers"),
+            None => "convert them in the query".to_owned(),
+        };
+        let example = String::from_utf8_lossy(example);
+        Some(Untyped(format!(
+            "has amounts such as {example} in an unusual spelling, so it is compared by its characters; {advice}"
+        )))
     }
 
     /// The reason, if only a few words or blanks keep a column from having numbers or times.
     fn stray_words(&self, column: &Column) -> Option<Untyped> {
-        let spelling = [self.spelling];
+        let notation = (None, self.spellings);
         // Words may have digits, as `#DIV/0!` and `about 12` do.
         let is_value = |value: &&[u8]| {
             let value = value.trim_ascii();
             value.iter().any(u8::is_ascii_digit)
                 && (!value.iter().any(u8::is_ascii_alphabetic)
                     || times::is_time(value)
-                    || Numbers::of(std::iter::once(value), self.reader, (None, &spelling))
-                        .is_some())
+                    || Numbers::of(std::iter::once(value), self.reader, notation).is_some())
         };
         let mut words = BTreeSet::new();
         for word in column.values().filter(|value| !is_value(value)) {
@@ -308,7 +434,7 @@ impl Chooser<'_> {
         }
         let others = column.values().filter(is_value).map(<[u8]>::trim_ascii);
         others.clone().next()?;
-        let what = match Numbers::of(others.clone(), self.reader, (None, &spelling)) {
+        let what = match Numbers::of(others.clone(), self.reader, notation) {
             Some(numbers) if numbers.are_codes() || column.is_quoted => return None,
             Some(_) => "numbers",
             None if times::find(others).is_empty() => return None,
@@ -361,7 +487,7 @@ impl Chooser<'_> {
             Wanted::Time(ty, format) => {
                 let format = match format {
                     Some(format) => Some(format.as_str().into()),
-                    None => of_times(column)?.and_then(|choice| choice.format),
+                    None => self.of_times(column)?.and_then(|choice| choice.format),
                 };
                 Choice { format, ..(*ty).into() }
             }
@@ -378,24 +504,4 @@ fn null_advice<'w>(words: impl Iterator<Item = &'w str>, among: &str) -> Untyped
     Untyped(format!(
         "has [{words}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'"
     ))
-}
-
-/// The type of a column of dates or timestamps. Fails if day and month can't be told apart.
-fn of_times(column: &Column) -> Result<Option<Choice>, Untyped> {
-    match times::find(column.values())[..] {
-        [] => Ok(None),
-        [only] => {
-            Ok(Some(Choice { format: only.format.clone().map(Into::into), ..only.ty.into() }))
-        }
-        [one, other, ..] => {
-            let example = String::from_utf8_lossy(column.values().next().unwrap_or_default());
-            let [one, other] = [one, other].map(|spelling| {
-                let format = spelling.format.as_deref().unwrap_or_default();
-                format!("--types '{}={}({format})'", column.name, spelling.ty)
-            });
-            Err(Untyped(format!(
-                "has {example}, whose parts can be read in more than one order; say {one} or {other}"
-            )))
-        }
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::{ColumnSchema, Type, unit};
 
-use super::witnesses::{MOST_SHAPES, is_address, shape};
+use super::witnesses::{MOST_SHAPES, is_address, shape, survives_float};
 use crate::sniff::numbers::Spelling;
 
 /// Most digits of a decimal.
@@ -31,6 +31,8 @@ pub(super) struct Numbers<'c> {
     has_prefix: bool,
     /// Whether all values are IP addresses.
     are_addresses: bool,
+    /// Whether floats would give the digits of all values back.
+    survive_floats: bool,
 }
 
 /// The digits of a number, as it would be written without an exponent.
@@ -76,10 +78,12 @@ impl<'c> Numbers<'c> {
             has_bare: false,
             has_prefix: false,
             are_addresses: true,
+            survive_floats: true,
         };
         let mut greatest = BTreeMap::new();
         for value in values {
             numbers.are_addresses = numbers.are_addresses && is_address(value);
+            numbers.survive_floats = numbers.survive_floats && survives_float(value);
             let mut is_new = false;
             let known = greatest.entry(shape(value)).or_insert_with(|| {
                 is_new = true;
@@ -192,6 +196,19 @@ impl<'c> Numbers<'c> {
         whole + scale <= DECIMAL_DIGITS
     }
 
+    /// Whether a value has more digits than a float holds of any number.
+    pub(super) fn has_long(&self, point: u8) -> bool {
+        self.examples
+            .iter()
+            .any(|number| Digits::of(number, point).significant > *FLOAT_DIGITS.start())
+    }
+
+    /// Whether the values are written as results write numbers.
+    pub(super) fn are_plain(&self) -> bool {
+        self.units.is_empty()
+            && self.examples.concat().iter().all(|byte| b"0123456789-.".contains(byte))
+    }
+
     /// Whether a value looks like a printed float. The next one may have more digits, or an exponent.
     pub(super) fn has_computed(&self, point: u8) -> bool {
         self.examples.iter().any(|number| Digits::of(number, point).is_computed())
@@ -211,6 +228,7 @@ impl<'c> Numbers<'c> {
         let is_too_long = most(|number| number.whole) + scale > DECIMAL_DIGITS;
         if digits.iter().any(|number| number.has_exponent) || is_too_long {
             let is_float = fit_floats
+                && self.survive_floats
                 && digits.iter().any(|number| number.has_exponent || number.is_computed());
             return match is_float {
                 true => Type::Float,

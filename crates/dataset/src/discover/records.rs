@@ -48,6 +48,11 @@ pub(super) fn read(
     if contents.has_blank_lines {
         found.warnings.push(BLANK_LINES.to_owned());
     }
+    found.warnings.extend(contents.renamed.iter().map(|(written, name)| {
+        format!(
+            "column '{written}' differs from another one only by its case, so it is called '{name}'"
+        )
+    }));
     Ok(contents)
 }
 
@@ -59,7 +64,8 @@ fn collect(
     quoting: &mut Quoting,
 ) -> Result<Contents, Error> {
     let files = scan::headers(root, table, &look.listing.files)?.into_iter();
-    let headers: Vec<_> = files.map(|file| file.spec).collect();
+    let mut headers: Vec<_> = files.map(|file| file.spec).collect();
+    let renamed = names::complete_all(&mut headers);
     let (mut columns, mut places, mut with_news) =
         (Columns::default(), Vec::new(), BTreeSet::new());
     for (at, file) in headers.iter().enumerate() {
@@ -125,6 +131,8 @@ fn collect(
         is_whole: covered.is_whole,
         has_sheets,
         has_blank_lines,
+        renamed,
+        structs: Vec::new(),
     })
 }
 

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use cortado_engine::{TimeReader, Type, parse_date};
 
-/// Spellings of days besides ISO 8601. With points or hyphens, three short numbers may be a version or a bank code.
-const DAYS: [&str; 16] = [
+/// Spellings of days besides ISO 8601. With hyphens, three short numbers may be a bank code.
+const DAYS: [&str; 17] = [
     "%d/%m/%Y",
     "%m/%d/%Y",
     "%d.%m.%Y",
@@ -22,7 +22,10 @@ const DAYS: [&str; 16] = [
     "%d/%m/%y",
     "%m/%d/%y",
     "%y/%m/%d",
+    SHORT_WITH_POINTS,
 ];
+/// It must have two digits in each part, or versions would be days.
+pub(super) const SHORT_WITH_POINTS: &str = "%d.%m.%y";
 /// What may follow a day.
 const CLOCKS: [&str; 7] =
     ["", " %H:%M", " %H:%M:%S", " %H:%M:%S.%f", " %H:%M:%S %z", " %I:%M %p", " %I:%M:%S %p"];
@@ -40,9 +43,20 @@ pub(super) struct Spelling {
 }
 
 impl Spelling {
+    /// How it writes the day, such as `%d/%m/%Y`.
+    pub(super) fn day(&self) -> Option<&'static str> {
+        DAYS.into_iter().find(|day| self.format.as_ref().is_some_and(|own| own.starts_with(day)))
+    }
+
     fn reads(&self, value: &[u8]) -> bool {
         match (self.ty, &self.format) {
             (Type::Date, None) => parse_date(value).is_some(),
+            (_, Some(format))
+                if format.starts_with(SHORT_WITH_POINTS)
+                    && !matches!(value.trim_ascii(), [_, _, b'.', _, _, b'.', ..]) =>
+            {
+                false
+            }
             _ => value.len() >= SHORTEST && self.reader.unix_ms(value).is_some(),
         }
     }

@@ -11,7 +11,7 @@ pub(super) const MOST_SHAPES: usize = 4_096;
 /// No number and no time is longer.
 const VALUE_BYTES: usize = 128;
 /// The tests of [`passes`].
-const TESTS: u32 = 2 + times::SPELLING_COUNT as u32;
+const TESTS: u32 = 3 + times::SPELLING_COUNT as u32;
 
 /// Of each [`shape`]: the first value, the greatest one, and the first one that fails each test.
 #[derive(Default)]
@@ -62,8 +62,34 @@ fn passes(test: u32, value: &[u8]) -> bool {
     match test {
         0 => is_address(value),
         1 => is_uuid(value),
-        spelling => times::has_spelling(value, spelling as usize - 2),
+        2 => survives_float(value),
+        spelling => times::has_spelling(value, spelling as usize - 3),
     }
+}
+
+/// Whether a float gives the digits of a number back, as it does for any that a program has printed from a float. True for
+/// what is no number.
+pub(super) fn survives_float(value: &[u8]) -> bool {
+    /// A float holds so many digits of any number.
+    const HELD: usize = 15;
+    if value.len() <= HELD {
+        return true;
+    }
+    let digits = |text: &[u8]| {
+        let mantissa = text.iter().take_while(|byte| !matches!(byte, b'e' | b'E'));
+        let digits = String::from_iter(
+            mantissa.filter(|byte| byte.is_ascii_digit()).map(|byte| char::from(*byte)),
+        );
+        digits.trim_matches('0').to_owned()
+    };
+    let Ok(float) = String::from_utf8_lossy(value.trim_ascii()).replace(',', ".").parse::<f64>()
+    else {
+        return true;
+    };
+    let own = digits(value);
+    own.len() <= HELD
+        || own == digits(format!("{float:e}").as_bytes())
+        || own == digits(format!("{float:.*e}", own.len() - 1).as_bytes())
 }
 
 /// Whether it is a UUID as results write it. Other spellings would come out changed.

@@ -49,12 +49,19 @@ struct Pages {
 
 impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
+        self.peek_next_page()?;
         let page = self.packed.get_next_page()?;
         page.map(|page| unpacked(page, self.packing)).transpose()
     }
 
     fn peek_next_page(&mut self) -> Result<Option<PageMetadata>> {
-        self.packed.peek_next_page()
+        loop {
+            match self.packed.peek_next_page()? {
+                // Arrow writes such pages among those of lists, and the crate would take one for the end.
+                Some(page) if page.num_levels == Some(0) => self.packed.skip_next_page()?,
+                next => return Ok(next),
+            }
+        }
     }
 
     fn skip_next_page(&mut self) -> Result<()> {

@@ -1,7 +1,7 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use parquet::data_type::{ByteArray, ByteArrayType};
+use parquet::data_type::{ByteArray, ByteArrayType, Int32Type};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::*;
@@ -109,12 +109,12 @@ fn rows_are_the_same_however_they_are_packed() {
 #[test]
 fn columns_that_can_not_be_read_are_named() {
     for (name, columns, expected) in [
-        ("nested", "k = 'text'", "column 'k' has lists"),
-        ("nested", "s = 'text'", "column 's' has lists or fields"),
+        ("nested", "k = 'int'", "column 'k' has lists"),
+        ("nested", "s = 'int'", "column 's' has lists or fields"),
         (
             "nested",
             "n = 'int', other = 'int'",
-            "column 'other' is missing; the header has: k, s, n",
+            "column 'other' is missing; the header has: k, s, s.a, n",
         ),
         ("types", "date = { type = 'date', format = '%d/%m/%Y' }", "leave out its 'format'"),
         (
@@ -129,6 +129,49 @@ fn columns_that_can_not_be_read_are_named() {
         let error = read(file, columns).unwrap_err().to_string();
         assert!(error.contains(expected), "{name}: {error}");
     }
+}
+
+#[test]
+fn lists_are_read_as_old_programs_write_them() {
+    for (field, expected) in [
+        ("REPEATED INT32 k;", "{1,2}"),
+        ("REQUIRED GROUP k (LIST) { REPEATED INT32 element; }", "{1,2}"),
+        (
+            "REQUIRED GROUP k (LIST) { REPEATED GROUP bag { REQUIRED INT32 array_element; } }",
+            "{1,2}",
+        ),
+        (
+            "REQUIRED GROUP k (LIST) { REPEATED GROUP array { REQUIRED INT32 n; } }",
+            r#"[{\"n\":1},{\"n\":2}]"#,
+        ),
+        ("REPEATED GROUP k { REQUIRED INT32 n; }", r#"[{\"n\":1},{\"n\":2}]"#),
+    ] {
+        let schema =
+            parquet::schema::parser::parse_message_type(&format!("message m {{ {field} }}"));
+        let file = tempfile::tempfile().unwrap();
+        let mut writer =
+            SerializedFileWriter::new(&file, Arc::new(schema.unwrap()), Arc::default()).unwrap();
+        let mut group = writer.next_row_group().unwrap();
+        let mut column = group.next_column().unwrap().unwrap();
+        column
+            .typed::<Int32Type>()
+            .write_batch(&[1, 2], Some(&[1, 1, 0]), Some(&[0, 1, 0]))
+            .unwrap();
+        column.close().unwrap();
+        group.close().unwrap();
+        writer.close().unwrap();
+        let empty = if expected.starts_with('[') { "[]" } else { "{}" };
+        let text = String::from_utf8(read(file, "k = 'text'").unwrap()).unwrap();
+        assert_eq!(text, format!("\"{expected}\",\n{empty},\n"), "{field}");
+    }
+}
+
+#[test]
+fn an_empty_page_ends_no_column() {
+    let sizes = lines("lists.parquet", &["k"])
+        .into_iter()
+        .map(|line| line.matches(char::is_numeric).count());
+    assert_eq!(Vec::from_iter(sizes), [9, 1, 0]);
 }
 
 #[test]
@@ -180,13 +223,13 @@ fn a_value_that_repeats_takes_little_memory() {
 fn a_damaged_file_is_an_error_or_gives_the_same_rows() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("t");
-    for name in ["zstd-2", "snappy-1", "types"] {
+    for (name, columns) in [
+        ("zstd-2", "n = 'int?', k = 'text'"),
+        ("snappy-1", "n = 'int?', k = 'text'"),
+        ("types", "text = 'text?', wide = 'text?'"),
+        ("bill", "tags = 'text?', credits = 'text?', grid = 'text?', project = 'text?'"),
+    ] {
         let whole = std::fs::read(data(&format!("{name}.parquet"))).unwrap();
-        let columns = if name == "types" {
-            "text = 'text?', wide = 'text?'"
-        } else {
-            "n = 'int?', k = 'text'"
-        };
         let read = |bytes: &[u8]| {
             std::fs::write(&path, bytes).unwrap();
             read(File::open(&path).unwrap(), columns)

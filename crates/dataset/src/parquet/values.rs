@@ -34,6 +34,16 @@ pub(super) trait Column: Send {
     fn append(&mut self, rows: usize, to: &mut Values<'_>);
 }
 
+/// A leaf, which may also be read entry by entry as a part of a nested column.
+pub(super) trait Entries: Column {
+    /// Reads the entries of so many rows, which must be there.
+    fn read_entries(&mut self, rows: usize) -> Result<()>;
+    /// The definition level and the repetition level of the next one of them.
+    fn levels(&self) -> Option<(i16, i16)>;
+    /// Passes that entry, and appends its value. Returns whether it has one.
+    fn take(&mut self, to: Option<&mut Values<'_>>) -> bool;
+}
+
 /// What the numbers or bytes of a column mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
@@ -181,7 +191,9 @@ struct Typed<T: DataType, A> {
     reader: ColumnReaderImpl<T>,
     /// The level of values that are not null.
     present: i16,
+    /// The definition levels and the repetition levels, unless all are alike.
     levels: Vec<i16>,
+    repeats: Vec<i16>,
     values: Vec<T::T>,
     /// The next row and the next value that is not null.
     row: usize,
@@ -197,14 +209,8 @@ impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Column for Typed<T, A>
     }
 
     fn read(&mut self, weights: &mut [usize]) -> Result<()> {
-        self.levels.clear();
-        self.values.clear();
-        (self.row, self.value) = (0, 0);
-        let (rows, levels) = (weights.len(), Some(&mut self.levels));
-        let (read, ..) = self.reader.read_records(rows, levels, None, &mut self.values)?;
-        if read < rows {
-            return Err(ParquetError::General(format!("a column lacks {} values", rows - read)));
-        }
+        let rows = weights.len();
+        self.read_entries(rows)?;
         if self.values.len() == rows {
             self.levels.clear();
         }
@@ -233,6 +239,35 @@ impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Column for Typed<T, A>
             }
             (self.row, self.value) = (self.row + values.len().max(1), self.value + values.len());
         }
+    }
+}
+
+impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Entries for Typed<T, A> {
+    fn read_entries(&mut self, rows: usize) -> Result<()> {
+        let Self { reader, levels, repeats, values, .. } = self;
+        levels.clear();
+        repeats.clear();
+        values.clear();
+        let (read, ..) = reader.read_records(rows, Some(levels), Some(repeats), values)?;
+        (self.row, self.value) = (0, 0);
+        if read < rows {
+            return Err(ParquetError::General(format!("a column lacks {} values", rows - read)));
+        }
+        Ok(())
+    }
+
+    fn levels(&self) -> Option<(i16, i16)> {
+        let level = |levels: &[i16]| levels.get(self.row).copied().unwrap_or(0);
+        (self.row < self.levels.len().max(self.values.len()))
+            .then(|| (level(&self.levels), level(&self.repeats)))
+    }
+
+    fn take(&mut self, to: Option<&mut Values<'_>>) -> bool {
+        let is_present = self.levels().is_some_and(|(level, _)| level == self.present);
+        let value = self.values.get(self.value..=self.value).filter(|_| is_present);
+        value.zip(to).into_iter().for_each(|(value, to)| (self.append)(value, to));
+        (self.row, self.value) = (self.row + 1, self.value + usize::from(is_present));
+        value.is_some()
     }
 }
 
@@ -267,16 +302,27 @@ impl Leaf {
         self,
         weight: Option<usize>,
         append: impl Fn(&[T::T], &mut Values<'_>) + Send + 'static,
-    ) -> Box<dyn Column> {
-        let (present, levels, values) = (self.column.max_def_level(), Vec::new(), Vec::new());
+    ) -> Box<dyn Entries> {
+        let (present, (levels, repeats, values)) =
+            (self.column.max_def_level(), Default::default());
         let reader = get_typed_column_reader::<T>(get_column_reader(self.column, self.pages));
-        Box::new(Typed { reader, present, levels, values, row: 0, value: 0, weight, append })
+        Box::new(Typed {
+            reader,
+            present,
+            levels,
+            repeats,
+            values,
+            row: 0,
+            value: 0,
+            weight,
+            append,
+        })
     }
 
     fn numbers<T: DataType>(
         self,
         number: impl Fn(&T::T) -> i64 + Send + 'static,
-    ) -> Box<dyn Column> {
+    ) -> Box<dyn Entries> {
         let weight = Some(self.kind.weight());
         self.typed::<T>(weight, move |values, to| to.push_numbers(values.iter().map(&number)))
     }
@@ -284,14 +330,14 @@ impl Leaf {
     fn spelled<T: DataType>(
         self,
         spell: impl Fn(&T::T, &mut Vec<u8>) + Send + 'static,
-    ) -> Box<dyn Column> {
+    ) -> Box<dyn Entries> {
         self.typed::<T>(Some(SPELLED_WEIGHT), move |values, to| {
             values.iter().for_each(|value| to.push_text(|out| spell(value, out)));
         })
     }
 
     /// A column of byte arrays.
-    fn bytes<T: DataType>(self, meaning: Meaning) -> Box<dyn Column> {
+    fn bytes<T: DataType>(self, meaning: Meaning) -> Box<dyn Entries> {
         match meaning {
             _ if self.kind != Kind::Text => {
                 self.numbers::<T>(|value| mantissa(value.as_bytes()) as i64)
@@ -315,7 +361,7 @@ pub(super) fn column(
     column: ColumnDescPtr,
     pages: Box<dyn PageReader>,
     has_zone: bool,
-) -> Result<Box<dyn Column>> {
+) -> Result<Box<dyn Entries>> {
     let failed = |Unreadable(problem)| ParquetError::General(problem);
     let (meaning, physical) = (meaning(&column).map_err(failed)?, column.physical_type());
     let leaf = Leaf { kind: kind(&column).map_err(failed)?, column, pages };

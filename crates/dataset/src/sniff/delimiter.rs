@@ -95,3 +95,32 @@ fn mixed(schema: &TableSchema, samples: &[Sample]) -> Option<Error> {
         shown(char::from(other.1)),
     )))
 }
+
+/// Advice for files that have blanks between their fields, as logs do, unless `delimiter` fits them.
+pub(super) fn advice_on_blanks(
+    schema: &TableSchema,
+    samples: &[Sample],
+    delimiter: Option<u8>,
+) -> Option<String> {
+    /// Lines with fewer words may well be short texts.
+    const LEAST_FIELDS: usize = 5;
+    let fitting = delimiter.and_then(|delimiter| fit(schema, samples, delimiter));
+    if fitting.is_some_and(|fit| fit.splits && fit.faults.1 == 0) || !schema.columns.is_empty() {
+        return None;
+    }
+    let sample = samples.iter().find(|sample| !sample.is_sheet && !sample.text.is_empty())?;
+    let dialect = Dialect { delimiter: b' ', strict: false, ..schema.files.dialect() };
+    let records = Records::new(dialect, &sample.text, sample.whole).take(records_each(samples));
+    let records = Vec::from_iter(records);
+    let first = records.first()?;
+    let alike = records.iter().filter(|record| record.len() == first.len()).count();
+    let has_numbers =
+        first.iter().any(|field| !field.is_empty() && field.iter().all(u8::is_ascii_digit));
+    (first.len() >= LEAST_FIELDS && 5 * alike >= 4 * records.len()).then(|| {
+        let header = if has_numbers { " --read header=false" } else { "" };
+        format!(
+            "{} seems to have blanks between its fields; --read 'delimiter= '{header} reads it so",
+            sample.name
+        )
+    })
+}

@@ -18,13 +18,16 @@ pub(super) fn find(
     if said.has_header() && !table.columns.is_empty() {
         start::find_header(table, samples);
     } else if said.has_header() && said.skip.is_none() {
-        table.files.skip = titles::find(table, samples)?;
+        table.files.skip = titles::find(table, samples, found)?;
     }
     if let Some(lines) = table.files.skip.filter(|_| said.skip.is_none()) {
         found.add("skip", lines as i64, format!("{} above the header", counted(lines, "line")));
     }
     if said.delimiter.is_none() {
-        let delimiter = delimiter::find(table, samples)?;
+        let delimiter = delimiter::find(table, samples);
+        let advice = delimiter::advice_on_blanks(table, samples, delimiter.as_ref().ok().copied());
+        let delimiter = delimiter.map_err(|error| advice.clone().map_or(error, Error::BadInput))?;
+        found.warnings.extend(advice);
         if delimiter != table.files.dialect().delimiter {
             found.keys.push(("delimiter", char::from(delimiter).to_string().into()));
         }

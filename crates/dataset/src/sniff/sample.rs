@@ -61,6 +61,18 @@ pub(crate) fn shown(character: char) -> String {
     }
 }
 
+/// Whether a value is a year, a month such as `2024-01`, or a range such as `18-24`. Wide tables have them as names.
+pub(crate) fn is_period(value: &[u8]) -> bool {
+    let is_short =
+        |part: &[u8]| (1..=4).contains(&part.len()) && part.iter().all(u8::is_ascii_digit);
+    match Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'-'))[..] {
+        [year @ ([b'1', b'9', _, _] | [b'2', b'0', _, _])] => is_short(year),
+        // Not `555-1234`.
+        [from, to] => is_short(from) && is_short(to) && (to.len() < 4 || from.len() == 4),
+        _ => false,
+    }
+}
+
 /// How many records of each file are looked at.
 pub(crate) fn records_each(samples: &[Sample]) -> usize {
     (MOST_RECORDS / samples.len().max(1)).max(LEAST_RECORDS)

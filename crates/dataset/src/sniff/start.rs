@@ -5,6 +5,8 @@ use cortado_engine::{TableSchema, Type};
 
 use super::delimiter::CANDIDATES;
 use super::sample::Sample;
+use crate::listing::some_of;
+use crate::tidy;
 
 /// Most lines above a header.
 pub(super) const MOST_LINES: u64 = 20;
@@ -78,4 +80,23 @@ pub(super) fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
         }
     }
     values > 0
+}
+
+/// A warning if a row begins with a byte-order mark, which the job's conversion leaves in its first value.
+pub(super) fn marked_rows(table: &TableSchema, samples: &[Sample]) -> Option<String> {
+    let is_marked = |sample: &&Sample| {
+        let Some((layout, mut records)) = sample.records(table) else { return false };
+        // A repeated header is no row.
+        records.any(|record| {
+            let first = record.first().and_then(|first| first.strip_prefix("\u{feff}".as_bytes()));
+            first.zip(layout.header().first()).is_some_and(|(first, name)| {
+                first.trim_ascii().split(|byte| *byte == b'"').all(|part| part != name.as_bytes())
+            })
+        })
+    };
+    let with_marks = samples.iter().filter(|sample| tidy::has_marks(&sample.text));
+    let files = some_of(with_marks.filter(is_marked).map(|sample| &sample.name));
+    (!files.is_empty()).then(|| {
+        format!("a row of {files} begins with a byte-order mark, which stays in its first value; remove the mark, or read the file with SQL")
+    })
 }

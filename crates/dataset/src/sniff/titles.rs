@@ -7,7 +7,8 @@ use cortado_engine::TableSchema;
 use cortado_engine::csv::{Dialect, Records};
 
 use super::delimiter::CANDIDATES;
-use super::sample::{Sample, counted};
+use super::preamble;
+use super::sample::{Findings, Sample, counted, is_period};
 use super::start::{MOST_LINES, MOST_RECORDS};
 use crate::Error;
 
@@ -15,38 +16,44 @@ use crate::Error;
 ///
 /// # Errors
 /// If the files differ in it.
-pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Result<Option<u64>, Error> {
+pub(super) fn find(
+    table: &TableSchema,
+    samples: &[Sample],
+    found: &mut Findings,
+) -> Result<Option<u64>, Error> {
     let delimiters = table.files.delimiter.map_or_else(|| CANDIDATES.to_vec(), |said| vec![said]);
-    let of_file = |sample: &Sample| {
+    let mut has_rows = false;
+    let mut of_file = |sample: &Sample| {
         let dialect = |delimiter: &u8| Dialect { delimiter: *delimiter, ..table.files.dialect() };
         let readings =
             delimiters.iter().filter_map(|delimiter| Reading::of(dialect(delimiter), sample));
-        readings
-            .max_by_key(|reading| (reading.records, reading.fields))
-            .map(|reading| reading.titles(sample))
+        let usual = readings.max_by_key(|reading| (reading.records, reading.fields))?;
+        let below =
+            delimiters.iter().filter_map(|delimiter| preamble::find(dialect(delimiter), sample));
+        let titles = usual.titles(sample);
+        let below =
+            below.max().filter(|header| header.fields + 1 >= usual.fields && header.lines > titles);
+        has_rows |= below.is_some_and(|header| header.has_rows);
+        Some(below.map_or(titles, |header| header.lines))
     };
     let mut counts = samples.iter().filter_map(|sample| Some((&sample.name, of_file(sample)?)));
     let Some((first, lines)) = counts.next() else { return Ok(None) };
     match counts.find(|(_, other)| *other != lines) {
-        None => Ok(Some(lines).filter(|lines| *lines > 0)),
+        None => {
+            found.warnings.extend(has_rows.then(|| {
+                format!(
+                    "the {} above the header are left out, but have values; --read skip=0 keeps them, and skip={lines} ends this warning",
+                    counted(lines, "line")
+                )
+            }));
+            Ok(Some(lines).filter(|lines| *lines > 0))
+        }
         Some((name, other)) => Err(Error::BadInput(format!(
             "table {}: {first} seems to have {} above its header, and {name} has {other}: make two tables of them, \
              or say the number in the plan: skip = {lines}",
             table.name,
             counted(lines, "line")
         ))),
-    }
-}
-
-/// Whether a value is a year, a month such as `2024-01`, or a range such as `18-24`. Wide tables have them as names.
-pub(crate) fn is_period(value: &[u8]) -> bool {
-    let is_short =
-        |part: &[u8]| (1..=4).contains(&part.len()) && part.iter().all(u8::is_ascii_digit);
-    match Vec::from_iter(value.trim_ascii().split(|byte| *byte == b'-'))[..] {
-        [year @ ([b'1', b'9', _, _] | [b'2', b'0', _, _])] => is_short(year),
-        // Not `555-1234`.
-        [from, to] => is_short(from) && is_short(to) && (to.len() < 4 || from.len() == 4),
-        _ => false,
     }
 }
 

@@ -1,4 +1,4 @@
-//! Warns of a last row that looks like the total of the others. It is read all the same: a customer may be called so.
+//! Warns of a row that looks like the total of others. It is read all the same: a customer may be called so.
 
 use std::borrow::Cow;
 
@@ -6,6 +6,7 @@ use cortado_engine::csv::Records;
 use cortado_engine::{Layout, TableSchema};
 
 use super::sample::{Sample, without_unit};
+use super::start::MOST_RECORDS;
 use crate::footer::start_of_last;
 use crate::listing::some_of;
 
@@ -37,15 +38,46 @@ const LABELS: [&str; 22] = [
 
 type Record<'t> = Vec<Cow<'t, [u8]>>;
 
-/// The warning about a table's files, if one ends with a total and the table does not say `footer`.
-pub(super) fn warning(table: &TableSchema, samples: &[Sample]) -> Option<String> {
-    let files = samples.iter().filter(|sample| {
-        table.files.footer.is_none() && ends_with_total(table, sample) == Some(true)
-    });
+/// The warnings about a table's files, unless the table says `footer`.
+pub(super) fn warnings(table: &TableSchema, samples: &[Sample]) -> Vec<String> {
+    if table.files.footer.is_some() {
+        return Vec::new();
+    }
+    let files = samples.iter().filter(|sample| ends_with_total(table, sample) == Some(true));
     let files = some_of(files.map(|sample| &sample.name));
-    (!files.is_empty()).then(|| {
+    let last = (!files.is_empty()).then(|| {
         format!("the last row of {files} looks like a total, and is read like the others; footer = 1 leaves it out, footer = 0 ends this warning")
-    })
+    });
+    let earlier = samples.iter().find_map(|sample| {
+        let (label, file) = (earlier_total(table, sample)?, &sample.name);
+        Some(format!("the row '{label}' of {file} looks like a total, and is read like the others; leave it out in the query. footer = 0 ends this warning"))
+    });
+    last.into_iter().chain(earlier).collect()
+}
+
+/// The label of a row before the last one that has the sum of all others, or of those above or below it up to the next label.
+fn earlier_total(table: &TableSchema, sample: &Sample) -> Option<String> {
+    let (layout, records) = sample.records(table)?;
+    let records =
+        Vec::from_iter(records.filter(|record| record.iter().any(|field| !field.is_empty())));
+    let label = |record: &Record<'_>| {
+        let mut words = record.iter().filter(|field| !field.trim_ascii().is_empty()).take(2);
+        words.find(|word| is_label(word)).map(|word| String::from_utf8_lossy(word).into_owned())
+    };
+    let labelled = Vec::from_iter((0..records.len()).filter(|at| label(&records[*at]).is_some()));
+    let others = (0..records.len()).filter(|at| labelled.binary_search(at).is_err());
+    let others = Vec::from_iter(others.map(|at| records[at].clone()));
+    let is_total = |(place, at): &(usize, &usize)| {
+        let from = place.checked_sub(1).map_or(0, |before| labelled[before] + 1);
+        let to = labelled.get(place + 1).copied().unwrap_or(records.len());
+        let sums = |rows, all| has_sum(table, (&layout, all), &records[**at], rows);
+        **at + 1 < records.len()
+            && (sums(&records[from..**at], true)
+                || sums(&records[**at + 1..to], true)
+                || *place == 0 && sums(&others, sample.whole || **at > 0))
+    };
+    let (_, at) = labelled.iter().enumerate().take(MOST_RECORDS).find(is_total)?;
+    label(&records[*at])
 }
 
 fn ends_with_total(table: &TableSchema, sample: &Sample) -> Option<bool> {
@@ -79,11 +111,11 @@ fn is_label(field: &[u8]) -> bool {
     words.len() <= 3 && words.iter().any(|word| LABELS.contains(word))
 }
 
-/// Whether a number of the last row is the sum of the others; or at least that, if these are not `all`.
+/// Whether a number of a row is the sum of the others; or at least that, if these are not `all`.
 fn has_sum(
     table: &TableSchema,
     (layout, all): (&Layout, bool),
-    last: &Record<'_>,
+    row: &Record<'_>,
     others: &[Record<'_>],
 ) -> bool {
     layout.columns().iter().any(|(field, column)| {
@@ -100,6 +132,6 @@ fn has_sum(
         let sum: f64 = others.iter().filter_map(number).sum();
         let is_sum =
             |total: f64| (total - sum).abs() <= sum.abs() * 1e-9 || !all && total.abs() > sum.abs();
-        others.len() > 1 && sum != 0.0 && number(last).is_some_and(is_sum)
+        others.len() > 1 && sum != 0.0 && number(row).is_some_and(is_sum)
     })
 }

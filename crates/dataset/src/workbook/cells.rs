@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use calamine::{DataRef, ExcelDateTime};
-use cortado_engine::{ColumnSchema, Type};
+use cortado_engine::{ColumnSchema, Conversion, Type};
 
 /// Significant digits that spreadsheets show at most.
 const DIGITS: usize = 15;
@@ -17,6 +17,7 @@ pub(super) fn text<'v>(
     value: &'v DataRef<'_>,
     (format, point): (&str, char),
     column: Option<&ColumnSchema>,
+    conversion: Conversion,
 ) -> Option<Cow<'v, str>> {
     let ty = column.map(|column| column.ty.ty);
     Some(match value {
@@ -34,7 +35,7 @@ pub(super) fn text<'v>(
         DataRef::Float(value) => {
             number(*value, &codes(format), ty).replace('.', point.encode_utf8(&mut [0; 4])).into()
         }
-        DataRef::DateTime(value) => time(value, &codes(format), ty).into(),
+        DataRef::DateTime(value) => time(value, &codes(format), ty, conversion).into(),
     })
 }
 
@@ -87,7 +88,7 @@ fn number(value: f64, codes: &str, ty: Option<Type>) -> String {
     digits + sign
 }
 
-fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>) -> String {
+fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>, conversion: Conversion) -> String {
     let (shows_day, shows_time) = (codes.contains(['y', 'd']), codes.contains(['h', 's']));
     let millis = (value.as_f64() * MILLIS_PER_DAY).round() as i64;
     if value.is_duration() || (!shows_day && shows_time && value.as_f64() < 1.0) {
@@ -103,7 +104,7 @@ fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>) -> String {
     let is_date = match ty {
         Some(Type::Date) => millis == 0 || !shows_time,
         Some(Type::Timestamp) => false,
-        _ => !shows_time,
+        _ => !shows_time && (millis == 0 || conversion.is_first()),
     };
     if is_date { date } else { format!("{date} {}", clock(millis)) }
 }
@@ -154,7 +155,19 @@ mod tests {
             (-3.0, false, "mm-dd-yy", Type::Date, "-3"),
         ] {
             let value = ExcelDateTime::new(value, ExcelDateTimeType::DateTime, is_1904);
-            assert_eq!(time(&value, &codes(format), Some(ty)), expected);
+            assert_eq!(time(&value, &codes(format), Some(ty), Conversion::V1), expected);
+        }
+    }
+
+    #[test]
+    fn a_cell_without_a_type_keeps_the_time_that_its_format_hides() {
+        for (value, conversion, expected) in [
+            (45_306.75, Conversion::V1, "2024-01-15"),
+            (45_306.75, Conversion::V2, "2024-01-15 18:00:00"),
+            (45_306.0, Conversion::V2, "2024-01-15"),
+        ] {
+            let value = ExcelDateTime::new(value, ExcelDateTimeType::DateTime, false);
+            assert_eq!(time(&value, "yyyy-mm-dd", None, conversion), expected);
         }
     }
 }

@@ -21,7 +21,9 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
         return Err(Unprepared::NeedsAllRows(pattern.clone()));
     }
     if let Err(Unprepared::Wrong(_)) = outcome {
-        let others = with_typed_cells(catalog, plan).or_else(|| with_irregular_texts(catalog));
+        let others = with_structs(catalog, &outcome)
+            .or_else(|| with_typed_cells(catalog, plan))
+            .or_else(|| with_irregular_texts(catalog));
         return match others.map(|others| settle(&others, plan)) {
             None | Some(Err(Unprepared::Wrong(_))) => outcome,
             Some(other) => other,
@@ -96,8 +98,40 @@ fn can_retype(files: &FileTable, retyped: &Retyped) -> bool {
         && !(retyped.loss == Loss::Offsets && (has("format") || has("zone")))
 }
 
-/// The catalog for a query that calculates with the text cells of a workbook. It converts only the columns that the
-/// query can't take as texts.
+/// The catalog for a query that names a whole struct of Parquet, whose fields are columns.
+fn with_structs(catalog: &Catalog, outcome: &Outcome) -> Option<Catalog> {
+    let Err(Unprepared::Wrong(error)) = outcome else { return None };
+    let (message, mut wider) = (error.message.to_lowercase(), catalog.clone());
+    let is_named = |name: &mut String| {
+        error.code == SqlState::UNDEFINED_COLUMN && message.contains(&name.to_lowercase())
+    };
+    for (pattern, remarks) in &mut wider.remarks {
+        let keys = [("type", "text?"), (FileTable::AS, "jsonb")];
+        let described =
+            toml::Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value.into())));
+        let named =
+            remarks.structs.extract_if(.., is_named).map(|name| (name, described.clone().into()));
+        wider.files.get_mut(pattern)?.columns.extend(named);
+    }
+    (wider.remarks != catalog.remarks).then_some(wider)
+}
+
+/// A warning for each pattern whose amounts a plan adds up without a look at their currencies.
+pub(super) fn mixed_currencies(catalog: &Catalog, (compiled, tables): &Planned) -> Vec<String> {
+    let warning = |pattern: &String| {
+        let currencies = &catalog.remarks.get(pattern)?.currencies;
+        let own = tables.iter().filter(|table| table.pattern == catalog.files[pattern].pattern);
+        let is_read =
+            own.flat_map(|table| &table.columns).any(|column| currencies.contains(&column.name));
+        currencies.first().filter(|_| !is_read).map(|name| {
+            format!("'{pattern}': the column '{name}' has several currencies, and the query adds their amounts up; group or filter by '{name}'")
+        })
+    };
+    compiled.found.summed.iter().filter_map(warning).collect()
+}
+
+/// The catalog for a query that calculates with the text cells of a workbook, or with padded numbers in the names of folders.
+/// It converts only the columns that the query can't take as texts.
 fn with_typed_cells(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> Option<Catalog> {
     let (mut typed, mut texts) = (catalog.clone(), Vec::new());
     for (pattern, files) in &mut typed.files {

@@ -50,6 +50,8 @@ pub(crate) fn write(
             };
             planned.0.warnings.extend(corrections(&work, catalog).into_iter().map(until));
         }
+        let warnings = file_types::mixed_currencies(catalog, &planned);
+        planned.0.warnings.extend(warnings);
         Ok::<_, Unprepared>((planned, named))
     };
     let (planned, named) = fuel::run(Budget::NEW, plan_new).map_err(wrong)??;
@@ -123,7 +125,9 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
     for table in uploads.tables {
         let name = &logical.files[table.files].name;
         let files = catalog.files.get(name).ok_or_else(|| Unprepared::NeedsFiles(name.clone()))?;
-        tables.push(files.schema(&table.needed).map_err(wrong)?);
+        let mut schema = files.schema(&table.needed).map_err(wrong)?;
+        schema.files.conversion = catalog.conversion;
+        tables.push(schema);
         programs.push(table.program);
     }
     let (name, pipelines, needs_rules_2) =
@@ -173,10 +177,24 @@ fn load(logical: &mut Logical, uploads: &mut Uploads) -> Result<(), Unprepared> 
 
 #[cfg(test)]
 mod tests {
-    use cortado_formats::schema::FileTable;
+    use cortado_formats::schema::{Conversion, FileTable};
     use cortado_sql::Query;
 
     use super::*;
+
+    #[test]
+    fn the_text_of_a_plan_keeps_its_conversion() {
+        let columns = vec![("a".to_owned(), "int?".into())];
+        let file = FileTable { pattern: "f".to_owned(), columns, ..FileTable::default() };
+        let work = Work::Reports(vec![("q.csv".to_owned(), Query::new("FROM 'f'"))]);
+        for conversion in [Conversion::V1, Conversion::V2] {
+            let files = [("f".to_owned(), file.clone())].into();
+            let (_, text) =
+                write("q", &work, &Catalog { files, conversion, ..Catalog::default() }).unwrap();
+            assert_eq!(text.contains("conversion"), !conversion.is_first());
+            assert_eq!(read(&text, Budget::NEW).unwrap().1[0].files.conversion, conversion);
+        }
+    }
 
     /// The rules return early wherever the budget ends.
     #[test]

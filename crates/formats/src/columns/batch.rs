@@ -21,7 +21,9 @@ pub struct Values<'t> {
 }
 
 impl Values<'_> {
-    fn new(kind: Kind) -> Self {
+    /// No values.
+    #[must_use]
+    pub fn new(kind: Kind) -> Self {
         let ty = if kind == Kind::Text { Type::Text } else { Type::Int };
         Self { kind, column: Column::new(ColumnType { ty, nullable: true }), texts: Cow::default() }
     }
@@ -59,6 +61,20 @@ impl Values<'_> {
     /// The rows without a value, in order.
     pub(crate) fn nulls(&self) -> impl Iterator<Item = usize> {
         memchr::memchr_iter(NULL, &self.column.states)
+    }
+
+    /// Removes all values, and appends the spelling of the first one.
+    pub fn take_first(&mut self, out: &mut Vec<u8>) {
+        match self.column.cell(0, Texts { payload: &self.texts, side: &[] }) {
+            Cell::Text(text) => out.extend_from_slice(text),
+            Cell::Number(number) => self.kind.spell(number as i64, out),
+        }
+        self.clear();
+    }
+
+    fn clear(&mut self) {
+        self.column.retain(&[]);
+        self.texts.to_mut().clear();
     }
 
     /// Appends a text or a null.
@@ -148,10 +164,7 @@ impl Columns<'_> {
     }
 
     pub(super) fn clear(&mut self) {
-        for column in &mut self.values {
-            column.column.retain(&[]);
-            column.texts.to_mut().clear();
-        }
+        self.values.iter_mut().for_each(Values::clear);
         self.gaps.clear();
         (self.lines, self.weight) = (0, 0);
     }

@@ -18,13 +18,27 @@ pub struct FileTable {
     /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
     /// A guessed text had no value in the sample. Rules 3 add `null` for the words of one column, `empty` for a column
     /// without any value, `point` and `thousands` for its own separators, and a list of formats, which stand beside
-    /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text.
+    /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text. From
+    /// protocol 25 on, a query may see a text `as` `"jsonb"` or as an array such as `"int[]"`.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,
 }
 
+/// What was seen in the files of a pattern, and only matters while a statement is planned for the first time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileRemarks {
+    /// The columns that are texts because of a value such as `007`, each with that value.
+    pub codes: Vec<(String, String)>,
+    /// The columns that name more than one currency.
+    pub currencies: Vec<String>,
+    /// The structs whose fields are columns. A query that names one gets all of it as `jsonb`.
+    pub structs: Vec<String>,
+}
+
 impl FileTable {
+    /// The key of a column with the type that queries see.
+    pub const AS: &str = "as";
     /// Most columns of a pattern.
     pub const COLUMNS: usize = 1_024;
     /// The option of rules 3 that sets [`FileOptions::is_sampled`].
@@ -64,6 +78,7 @@ impl FileTable {
                     "point",
                     "thousands",
                     "otherwise",
+                    Self::AS,
                 ];
                 tables::column(column.clone(), &entry.required("type")?, &keys)
             });

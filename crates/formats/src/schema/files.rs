@@ -118,6 +118,26 @@ impl Compression {
     }
 }
 
+/// A version of the way in which clients turn files into batches. Nodes read the batches of all versions alike, but a job
+/// that continues must get the bytes that it got before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Conversion {
+    /// That of TOML plans, and of plans of SQL that name no other.
+    #[default]
+    V1,
+    /// It drops byte-order marks at the starts of lines, ends a line between objects of JSON, and reads W3C logs. A cell
+    /// keeps the time that its format hides, and a name means the same column in all files.
+    V2,
+}
+
+impl Conversion {
+    /// Whether it is [`Conversion::V1`].
+    #[must_use]
+    pub fn is_first(&self) -> bool {
+        *self == Self::V1
+    }
+}
+
 /// What a table says about its files. `None`: nothing is said, and the default holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileOptions {
@@ -155,6 +175,8 @@ pub struct FileOptions {
     pub units: Vec<(String, String)>,
     /// The rules of the job that reads the files.
     pub rules: Rules,
+    /// How the client of that job turns them into batches.
+    pub conversion: Conversion,
     /// The names of all columns, needed or not, if they were found in the files and no plan lists them.
     pub discovered: Option<Arc<[String]>>,
     /// Whether only some rows were seen for these options and the types. A row that may contradict them fails the job.

@@ -1,6 +1,6 @@
 //! What the binder finds beside the plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_types::Type;
@@ -23,6 +23,8 @@ pub struct Findings {
     pub retyped: Vec<Retyped>,
     /// The columns of files that go into a stream's columns with a format or a zone.
     pub times: Vec<FileTimes>,
+    /// The patterns with several currencies whose amounts a query adds up.
+    pub summed: BTreeSet<String>,
     /// The time of its [context](crate::Catalog::context).
     pub now_us: Option<i64>,
     /// By their places, the declared digits of the result's decimals.

@@ -2,8 +2,8 @@
 
 use cortado_expr::CompileError;
 use cortado_expr::{Comparison, NodeId, Op, fuel};
-use cortado_logical::{ColumnId, Files, JoinKind, Relation, SortKey, Table, ViewTable};
-use cortado_types::{ColumnType, Settings, Type};
+use cortado_logical::{ColumnId, JoinKind, Relation, SortKey, Table, ViewTable};
+use cortado_types::Type;
 use sqlparser::ast::{
     Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias,
     TableAliasColumnDef, TableFactor, TableVersion, TableWithJoins,
@@ -32,11 +32,11 @@ pub(super) struct Source {
 }
 
 impl Source {
-    fn new(relation: Relation, scope: Scope) -> Self {
+    pub(super) fn new(relation: Relation, scope: Scope) -> Self {
         Self { relation, scope, order: Vec::new() }
     }
 
-    fn of(rows: Rows) -> Self {
+    pub(super) fn of(rows: Rows) -> Self {
         let Rows { relation, columns, order, .. } = rows.cut();
         Self { relation, scope: Scope::of_columns(&columns), order }
     }
@@ -320,46 +320,7 @@ impl Binder<'_> {
         Ok(Source::new(relation, scope).named(&name.value))
     }
 
-    /// The rows of a file, with the names and types of a view's columns.
-    fn view_in_file(&mut self, view: &ViewTable, file: &Ident) -> Binding<Source> {
-        let (Source { relation, scope, .. }, mut values) = (self.files(file)?, Vec::new());
-        for (entry, column) in scope.0.iter().zip(&view.columns) {
-            let node = self.read(entry.id);
-            values.push((
-                column.name.clone(),
-                self.under(Settings::default(), |this| this.converted(node, column.ty))
-                    .map_err(|why| wrong(why, file.span))?,
-            ));
-        }
-        Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))
-    }
-
-    fn files(&mut self, pattern: &Ident) -> Binding<Source> {
-        let name = &pattern.value;
-        let files = self.catalog.files.get(name);
-        let files = files.ok_or_else(|| Unprepared::NeedsFiles(name.clone()))?;
-        let mut typed = Vec::new();
-        for (column, value) in &files.columns {
-            let ty = value.get("type").unwrap_or(value).as_str().and_then(ColumnType::parse);
-            let fail =
-                || wrong(format!("column '{column}' has no known type: {value}"), pattern.span);
-            typed.push((column, ty.ok_or_else(fail)?.0.ty));
-        }
-        let tables = &mut self.plan.files;
-        let table = tables.iter().position(|known| known.name == *name).unwrap_or_else(|| {
-            tables.push(Files { name: name.clone(), rows: files.rows });
-            tables.len() - 1
-        });
-        let (scope, columns) = self.scan(typed.into_iter());
-        let empty = columns.iter().filter(|(_, at)| files.columns[*at].1.get("empty").is_some());
-        self.nulls.extend(empty.map(|(id, _)| *id));
-        // `stores.csv` and `stores/*.csv` are both called `stores`.
-        let mut stems = name.rsplit('/').filter_map(|part| part.split('.').next());
-        let stem = stems.find(|stem| !stem.contains(['*', '?', '[', '{'])).unwrap_or_default();
-        Ok(Source::new(Relation::Files { table, columns }, scope).named(stem))
-    }
-
-    fn scan<'n>(
+    pub(super) fn scan<'n>(
         &mut self,
         columns: impl Iterator<Item = (&'n String, Type)>,
     ) -> (Scope, Vec<(ColumnId, usize)>) {

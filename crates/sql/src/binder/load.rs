@@ -58,6 +58,7 @@ impl Binder<'_> {
             self.plan.scalars.program.remarks.warnings.extend(misplaced(target, &rows));
         }
         if self.is_corrected() {
+            self.check_codes(&rows, &given)?;
             let targets = rows.columns.iter().zip(&given).map(|(from, to)| (from.id, to.ty));
             match target.stream.columns.is_empty() {
                 true => self.prefer_declared(&rows, &Vec::from_iter(targets)),

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{Function, NodeId, Op, fuel};
-use cortado_logical::{ColumnId, Relation};
+use cortado_expr::{AggregateKind, Declared, Function, NodeId, Op, fuel};
+use cortado_logical::{ColumnId, Relation, StoredColumn};
 use cortado_types::Type;
+use sqlparser::tokenizer::Span;
 
 use super::Binder;
+use super::error::{Binding, wrong};
 use super::findings::{FileTimes, Loss, Retyped};
 use super::scope::Rows;
 use crate::spec::StreamTarget;
@@ -46,6 +48,59 @@ impl Binder<'_> {
                 target: (*to).clone(),
                 is_used,
             }));
+        }
+    }
+
+    /// Refuses to put a file's codes into a column of numbers whose type nobody has declared.
+    pub(super) fn check_codes(&self, rows: &Rows, targets: &[&StoredColumn]) -> Binding<()> {
+        if self.catalog.remarks.values().all(|remarks| remarks.codes.is_empty()) {
+            return Ok(());
+        }
+        let pairs = rows.columns.iter().zip(targets);
+        for (from, to) in
+            pairs.filter(|(_, to)| to.ty.is_number() && to.declared == Some(Declared::Nothing))
+        {
+            for (files, column, _) in self.lineage(rows, [from.id].into()).origins {
+                let (pattern, target) = (&self.plan.files[files].name, &to.name);
+                let name = &self.catalog.files[pattern].columns[column].0;
+                let mut codes =
+                    self.catalog.remarks.get(pattern).into_iter().flat_map(|all| &all.codes);
+                let Some((_, code)) = codes.find(|(own, _)| own == name) else { continue };
+                let message = format!(
+                    "the column '{name}' of '{pattern}' has {code}, which would lose characters as a number, and nobody has \
+                     declared the type {:#} of the table's column '{target}'. ALTER TABLE … ALTER COLUMN … TYPE text keeps \
+                     such codes; a cast in the query stores them as numbers",
+                    to.ty
+                );
+                return Err(wrong(message, Span::empty()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes the files with several currencies of which a query adds up numbers with fractions.
+    pub(super) fn note_sums(&mut self) {
+        if self.catalog.remarks.values().all(|remarks| remarks.currencies.is_empty()) {
+            return;
+        }
+        let mut open = Vec::from_iter(self.plan.outputs.iter().map(|output| &output.relation));
+        while let Some(relation) = open.pop() {
+            open.extend(relation.inputs());
+            let Relation::Aggregate { aggregates, .. } = relation else { continue };
+            let sums = aggregates.iter().filter(|(_, aggregate)| {
+                matches!(
+                    aggregate.kind,
+                    AggregateKind::Sum | AggregateKind::Average | AggregateKind::Quotient
+                )
+            });
+            let summed =
+                self.plan.scalars.columns_of(sums.flat_map(|(_, aggregate)| aggregate.arguments()));
+            let origins =
+                self.trace(relation, summed.into_iter().collect(), false).origins.into_iter();
+            let amounts = origins.filter(|(.., ty)| *ty != Type::Int);
+            self.found
+                .summed
+                .extend(amounts.map(|(files, ..)| self.plan.files[files].name.clone()));
         }
     }
 
@@ -90,7 +145,7 @@ impl Binder<'_> {
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 _ => continue,
             };
-            let lineage = self.trace(rows, [from].into(), loss == Loss::Characters);
+            let lineage = self.trace(&rows.relation, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
             let Lineage { same, mut origins, .. } = lineage;
             origins.retain(|(.., guessed)| match loss {
@@ -112,7 +167,7 @@ impl Binder<'_> {
     }
 
     fn lineage(&self, rows: &Rows, same: BTreeSet<ColumnId>) -> Lineage {
-        self.trace(rows, same, false)
+        self.trace(&rows.relation, same, false)
     }
 
     /// The column that an expression is, perhaps as a text. `with_parts` adds the columns that it joins to a text.
@@ -131,10 +186,10 @@ impl Binder<'_> {
         columns
     }
 
-    fn trace(&self, rows: &Rows, mut same: BTreeSet<ColumnId>, with_parts: bool) -> Lineage {
+    fn trace(&self, top: &Relation, mut same: BTreeSet<ColumnId>, with_parts: bool) -> Lineage {
         let scalars = &self.plan.scalars;
         fuel::spend(scalars.program.nodes.len() / 8);
-        let (mut open, mut used, mut origins) = (vec![&rows.relation], BTreeSet::new(), Vec::new());
+        let (mut open, mut used, mut origins) = (vec![top], BTreeSet::new(), Vec::new());
         while let Some(relation) = open.pop() {
             match relation {
                 Relation::Project { columns, .. } => {

@@ -1,0 +1,285 @@
+//! Exports of bills, banks and logs, as `cortado sql` reads them without a plan.
+
+use std::fs;
+use std::path::Path;
+
+use tests::cluster::{Cortado, Finished, path_text};
+
+/// Runs statements in a folder with these files, and with the samples of the crate `dataset`.
+fn sql(files: &[(&str, &str)], statements: &str, options: &[&str]) -> Finished {
+    let folder = tempfile::tempdir().unwrap();
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/dataset/tests/data");
+    for (from, to) in [("parquet/bill.parquet", "bill.parquet"), ("calls.xlsx", "calls.xlsx")] {
+        fs::copy(samples.join(from), folder.path().join(to)).unwrap();
+    }
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let (data, out) = (path_text(folder.path()), "OUT/");
+    let statements = statements.replace(out, &format!("{data}/"));
+    Cortado::new(&["sql", &statements, "--data", &data]).args(options).run()
+}
+
+/// The rows of a query over the file `f`, and its warnings.
+fn read(text: &str, query: &str) -> (String, String) {
+    rows_of(sql(&[("f", text)], query, &[]))
+}
+
+fn rows_of(finished: Finished) -> (String, String) {
+    let finished = finished.ok();
+    let warnings = finished.stderr.lines().filter(|line| line.starts_with("warning"));
+    (Vec::from_iter(finished.stdout.lines().skip(1)).join("|"), String::from_iter(warnings))
+}
+
+fn quiet(rows: &str) -> (String, String) {
+    (rows.to_owned(), String::new())
+}
+
+#[test]
+fn codes_do_not_go_into_a_column_of_guessed_numbers() {
+    let files = [("jan", "account,cost\n412,1.50\n"), ("feb", "account,cost\n034,4.25\n")];
+    let load = |first: &str, between: &str, list: &str| {
+        let statements = format!(
+            "{first}; {between} INSERT INTO t SELECT {list} FROM 'feb'; SELECT account FROM t WHERE cost > 4"
+        );
+        sql(&files, &statements, &[])
+    };
+    let guessed = "CREATE TABLE t AS FROM 'jan'";
+    load(guessed, "", "*").exits(2, &["'account' of 'feb' has 034", "TYPE text"]);
+    assert_eq!(
+        rows_of(load(guessed, "ALTER TABLE t ALTER COLUMN account TYPE text;", "*")).0,
+        "034"
+    );
+    assert_eq!(rows_of(load(guessed, "", "account::bigint, cost")).0, "34");
+    assert_eq!(rows_of(load("CREATE TABLE t (account bigint, cost numeric)", "", "*")).0, "34");
+}
+
+#[test]
+fn an_exponent_makes_floats_only_of_what_floats_hold() {
+    let sum = "SELECT sum(cost) FROM 'f'";
+    assert_eq!(
+        read("k,cost\na,4.7E-9\nb,9876543.2109876543\nc,-9876543.00\n", sum),
+        quiet("0.2109876590")
+    );
+    assert_eq!(
+        read("k,cost\na,4.7E-9\nb,0.30000000000000004\n", "DESCRIBE 'f'"),
+        quiet("k,text|cost,double")
+    );
+    // The long value is in no sample.
+    let filler = "some text that fills the line,1e-3\n".repeat(100_000);
+    let large = format!("k,cost\n{filler}b,9876543.2109876543\n{filler}");
+    assert_eq!(read(&large, sum), quiet("9876743.2109876543"));
+}
+
+#[test]
+fn a_workbook_keeps_the_time_that_its_format_hides() {
+    let rows = rows_of(sql(
+        &[],
+        "CREATE TABLE t (id text, at timestamp); INSERT INTO t FROM 'calls.xlsx'; FROM t",
+        &[],
+    ));
+    assert_eq!(rows, quiet("a,2025-03-01 00:00:00|b,2025-03-01 23:00:00"));
+}
+
+#[test]
+fn a_total_is_named_wherever_it_stands() {
+    for (rows, label) in [
+        ("Total costs,35.50\nStorage,10.25\nCompute,25.25\n", Some("Total costs")),
+        ("a,1\nb,2\nSubtotal,3\nc,4\nd,5\n", Some("Subtotal")),
+        ("Total SE,7\nStorage,10\nCompute,25\n", None),
+    ] {
+        let (_, warnings) = read(&format!("service,cost\n{rows}"), "SELECT sum(cost) FROM 'f'");
+        let expected = label.map(|label| format!("the row '{label}' of f looks like a total"));
+        assert!(
+            expected.map_or(warnings.is_empty(), |told| warnings.contains(&told)),
+            "{rows}: {warnings}"
+        );
+    }
+}
+
+#[test]
+fn a_byte_order_mark_at_the_start_of_a_line_is_no_data() {
+    let text = "\u{feff}invoice,cost\n\u{feff}G77,1.50\n\u{feff}\"G77\",1\nG77,2.50\n";
+    assert_eq!(read(text, "SELECT invoice, sum(cost) FROM 'f' GROUP BY 1"), quiet("G77,5.00"));
+    assert_eq!(read("{\"n\":1}\n\u{feff}{\"n\":2}\n", "SELECT sum(n) FROM 'f'"), quiet("3"));
+}
+
+#[test]
+fn a_name_means_one_column_in_all_files() {
+    let (lower, both, upper) =
+        ("n,tag:name\n1,db\n", "n,tag:Name,tag:name\n2,web,\n4,,db\n", "n,tag:Name\n8,web\n");
+    let query = r#"SELECT "tag:name", "tag:Name_1", sum(n) FROM '*.csv' GROUP BY ALL ORDER BY 3"#;
+    for files in [
+        [("1.csv", lower), ("2.csv", both), ("3.csv", upper)],
+        [("1.csv", lower), ("2.csv", upper), ("3.csv", both)],
+    ] {
+        let (rows, warnings) = rows_of(sql(&files, query, &[]));
+        assert_eq!(rows, "db,,5|,web,10");
+        assert!(warnings.contains("only by its case, so it is called 'tag:Name_1'"), "{warnings}");
+    }
+}
+
+#[test]
+fn dates_are_dates_or_say_that_they_are_texts() {
+    let account = "Tag;Betrag\n25.08.23;10,00\n14.02.24;20,00\n19.11.24;40,00\n";
+    let (rows, warnings) = read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'");
+    assert!(rows == "60.00" && warnings.contains("years of two digits"), "{rows} {warnings}");
+    assert_eq!(read(account, "SELECT count(*) FROM 'f' WHERE Tag LIKE '%.24'").0, "2");
+    assert_eq!(
+        read("k,version\na,1.2.10\nb,10.11.12\n", "SELECT max(version) FROM 'f'"),
+        quiet("10.11.12")
+    );
+    let (_, warnings) = read("k,day\na,27-Jan-25\nb,03-Feb-25\n", "SELECT max(day) FROM 'f'");
+    assert!(warnings.contains("'day' is text, because it has dates such as"), "{warnings}");
+}
+
+#[test]
+fn another_column_shows_the_order_of_day_and_month() {
+    for (end, latest) in [("09/30/2025", "2025-09-11"), ("30/09/2025 10:00", "2025-11-09")] {
+        let text = format!("period_end,day\n{end},09/04/2025\n{end},09/11/2025\n");
+        assert_eq!(read(&text, "SELECT max(day) FROM 'f'"), quiet(latest));
+        assert_eq!(
+            read(&text, "SELECT max(strptime(day, '%m/%d/%Y')) FROM 'f'").0,
+            "2025-09-11 00:00:00"
+        );
+    }
+    let (_, warnings) = read("a,b,day\n09/30/2025,30/09/2025,09/04/2025\n", "FROM 'f'");
+    assert!(warnings.contains("more than one order"), "{warnings}");
+}
+
+#[test]
+fn long_numbers_in_strings_of_json_are_numbers() {
+    let statements =
+        "COPY (FROM 'f') TO 'OUT/o.ndjson'; SELECT max(bytes), max(zip) FROM 'o.ndjson'";
+    assert_eq!(
+        read("zip,bytes\n09,9\n12,12345678901234567\n", statements),
+        quiet("12345678901234567,12")
+    );
+    let ids = "{\"id\":\"12345678901234567\",\"n\":\"9\"}\n{\"id\":\"5\",\"n\":\"10\"}\n";
+    assert_eq!(read(ids, "SELECT max(n) FROM 'f' WHERE id LIKE '%'"), quiet("9"));
+}
+
+#[test]
+fn amounts_that_stay_texts_say_so() {
+    for (one, other, told) in [
+        ("\"900.00\"\t", "\"12,500.00\"\t", "--read trim=true"),
+        ("900.00 CR", "12.50 DR", "has amounts such as"),
+        ("0000900.00", "0000012.50", "--types 'amount=decimal'"),
+    ] {
+        let (_, warnings) = read(&format!("k,amount,z\na,{one},x\nb,{other},x\n"), "FROM 'f'");
+        assert!(warnings.contains(told), "{one}: {warnings}");
+    }
+    let padded = [("f", "k,amount,z\na,\"900.00\"\t,x\nb,\"12,500.00\"\t,x\n")];
+    assert_eq!(
+        rows_of(sql(&padded, "SELECT max(amount) FROM 'f'", &["--read", "trim=true"])),
+        quiet("12500.00")
+    );
+}
+
+#[test]
+fn a_sum_over_several_currencies_warns() {
+    let text = "currency,amount,n\nEUR,1.50,1\nUSD,2.00,2\n";
+    assert!(
+        read(text, "SELECT sum(amount * 2) FROM 'f'")
+            .1
+            .contains("'currency' has several currencies")
+    );
+    assert_eq!(read(text, "SELECT sum(amount) FROM 'f' WHERE currency = 'EUR'"), quiet("1.50"));
+    assert_eq!(read(text, "SELECT sum(n), max(amount) FROM 'f'"), quiet("3,2.00"));
+}
+
+#[test]
+fn lines_about_an_account_are_no_header() {
+    let table = "day,reference,label,debit\n2025-04-01,r1,rent,50.00\n2025-04-02,r2,fuel,20.00\n";
+    for above in [
+        "Bank: 4410,Branch: 12,From: 2025-04-01,To: 2025-04-30\nAccount: 7788,Holder: Acme,EUR,\n,,,\n",
+        "Bank: 4410,Branch: 12,From: 2025-04-01,To: 2025-04-30\n",
+        "account,holder,currency,from,to,balance\n7788,Acme,EUR,2025-04-01,2025-04-30,12.00\n\n",
+        &"Account,7788\nHolder,Acme\nBalance,12.00\n".repeat(8),
+    ] {
+        let (rows, warnings) = read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
+        assert_eq!(rows, "70.00", "{above}");
+        assert_eq!(warnings.contains("left out, but have values"), !above.contains(':'), "{above}");
+    }
+    // A table is no preamble, whatever follows it.
+    let text = format!(
+        "{table}2025-04-03,r3,fee,1.00\n\nkind,count,debit,credit,balance\nall,3,71.00,0,1\n"
+    );
+    assert_eq!(read(&text, "SELECT sum(debit) FROM 'f'").0, "71.00");
+}
+
+#[test]
+fn logs_are_read_by_their_directives_or_name_the_options() {
+    for between in ["\t", " "] {
+        let rows = "2025-03-01 10:00:01 900 192.0.2.1\n2025-03-01 10:00:02 - 192.0.2.2\n"
+            .replace(' ', between);
+        let log = format!("#Version: 1.0\n#Fields: date time sc-bytes c-ip\n{rows}").repeat(2);
+        assert_eq!(read(&log, r#"SELECT count(*), sum("sc-bytes") FROM 'f'"#), quiet("4,1800"));
+    }
+    let line = "192.0.2.1 - - [01/Mar/2025:10:00:01 +0000] \"GET / HTTP/1.1\" 200 900 \"Mozilla/5.0 (X11; KHTML, like Gecko)\"\n";
+    let log = [("f", &*line.repeat(3))];
+    let told = sql(&log, "FROM 'f'", &[]).stderr;
+    assert!(told.contains("--read 'delimiter= ' --read header=false"), "{told}");
+    let options = ["--read", "delimiter= ", "--read", "header=false"];
+    assert_eq!(rows_of(sql(&log, "SELECT sum(column7) FROM 'f'", &options)).0, "2700");
+}
+
+#[test]
+fn the_extension_of_a_copy_says_its_format() {
+    let statements = "COPY (SELECT '4711' AS code) TO 'OUT/o.parquet'; DESCRIBE 'o.parquet'";
+    assert_eq!(rows_of(sql(&[], statements, &["--format", "csv"])), quiet("code,text"));
+}
+
+#[test]
+fn lists_maps_and_structs_of_parquet_are_arrays_and_json() {
+    let types = "id,text|time,timestamp|tags,jsonb|credits,jsonb|hours,bigint[]|days,date[]|grid,jsonb|counts,jsonb|\
+                 project.name,text|project.labels,text[]";
+    assert_eq!(rows_of(sql(&[], "DESCRIBE 'bill.parquet'", &[])), quiet(types));
+    for (column, expected) in [
+        ("tags", r#"[{"team":"web","\"\\":"é\n"}, {}, null, {"team":null}]"#),
+        (
+            "credits",
+            r#"[[{"kind":"free","amount":-1.50},{"kind":"promo","amount":null}], [], null, [null]]"#,
+        ),
+        ("hours", "[[1,9007199254740993], [], null, [null,2]]"),
+        ("days", r#"[["2025-03-01"], [], null, [null]]"#),
+        ("grid", "[[[0.1,2.0],[],[3.5]], [[]], null, [null,[null]]]"),
+        ("counts", r#"[{"1":[true,false],"2":[]}, {}, null, {"3":null}]"#),
+        ("project.labels", r#"[["a,b","NULL","\"",""], [], null, null]"#),
+        (
+            "project",
+            r#"[{"name":"x","labels":["a,b","NULL","\"",""]}, {"name":"","labels":[]}, null, {"name":null,"labels":null}]"#,
+        ),
+    ] {
+        let query = format!(
+            "SELECT jsonb_agg({column} ORDER BY id) = '{expected}'::jsonb FROM 'bill.parquet'"
+        );
+        assert_eq!(rows_of(sql(&[], &query, &[])), quiet("true"), "{column}");
+    }
+    let query = "SELECT tags->>'team', hours[2] FROM 'bill.parquet' WHERE id = 'a'";
+    assert_eq!(rows_of(sql(&[], query, &[])), quiet("web,9007199254740993"));
+}
+
+#[test]
+fn padded_numbers_in_the_names_of_folders_are_texts_and_numbers() {
+    let files = [("t/month=09/p.csv", "k,v\na,1\n"), ("t/month=10/p.csv", "k,v\na,2\n")];
+    for (condition, rows) in
+        [("month = 9", "9,1"), ("month BETWEEN 9 AND 10", "9,1|10,2"), ("month = '09'", "09,1")]
+    {
+        let query = format!("SELECT month, v FROM 't/**/*.csv' WHERE {condition} ORDER BY v");
+        assert_eq!(rows_of(sql(&files, &query, &[])), quiet(rows));
+    }
+}
+
+#[test]
+fn objects_of_json_need_no_line_ends() {
+    let query = "SELECT count(*), sum(n) FROM 'f'";
+    assert_eq!(read(r#"{"id":"}{","n":1}{"id":"b","n":2} {"n":4}"#, query), quiet("3,7"));
+    assert_eq!(read("{\"n\":1}\n{\"n\":2}{\"n\":4}\n", query), quiet("3,7"));
+    assert_eq!(
+        read(&r#"{"id":"some text that fills the object","n":2}"#.repeat(120_000), query),
+        quiet("120000,240000")
+    );
+}
