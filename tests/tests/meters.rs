@@ -11,6 +11,7 @@ mod compaction;
 mod conflicts;
 mod corrections;
 mod dependents;
+mod doors;
 mod ending;
 mod erasure;
 mod faults;

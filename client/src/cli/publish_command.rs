@@ -1,11 +1,9 @@
 //! `cortado events publish`.
 
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cortado_engine::Compression;
 use cortado_report::{escaped_inline, text_of};
 use cortado_session::lock;
 use serde_json::json;
@@ -13,11 +11,11 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::PublishArguments;
 use super::output::{self, Output, grouped};
-use crate::dataset::Charset;
+use super::publish_input::{Origin, convert};
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
 use crate::publish::outcome::{Run, TooLate};
-use crate::publish::{Input, Options, Source, Synthetic, now_ms, publish};
+use crate::publish::{Options, Source, Synthetic, now_ms, publish};
 use crate::{Cluster, Error, Observer, Progress, history, stream};
 
 /// The totals of a publisher, for its last line.
@@ -101,27 +99,6 @@ fn print(events: &EventOptions, count: Option<u64>, output: Output) -> Result<()
     output.bytes(text.as_bytes())
 }
 
-/// The input that `--from` and `--read` name.
-fn input(from: PathBuf, read: &[String]) -> Result<Input, Error> {
-    let mut input = Input { path: (from.as_os_str() != "-").then_some(from), ..Input::default() };
-    for option in read {
-        let wrong = |expected| Error::BadInput(format!("--read {option}: expected {expected}"));
-        match option.split_once('=').map(|(key, value)| (key, value.trim_matches(['"', '\'']))) {
-            Some(("encoding", label)) => {
-                let labels = "a WHATWG label such as utf-16le, latin1, windows-1252 or shift_jis";
-                input.charset = Charset::for_label(label).ok_or_else(|| wrong(labels))?;
-            }
-            Some(("compression", name)) => {
-                let known = Compression::ALL.into_iter().find(|(known, _)| *known == name);
-                input.compression =
-                    Some(known.ok_or_else(|| wrong("none, gzip, zstd, bzip2 or xz"))?.1);
-            }
-            _ => return Err(wrong("encoding=LABEL or compression=NAME")),
-        }
-    }
-    Ok(input)
-}
-
 pub(super) async fn run(
     cluster: Arc<Cluster>,
     arguments: PublishArguments,
@@ -133,27 +110,37 @@ pub(super) async fn run(
     let (named, regions) = (arguments.publisher.is_some(), arguments.regions);
     let disorder_ms = (out_of_order * 1_000.0) as i64;
     let publisher = arguments.publisher.unwrap_or_else(|| new_name("publisher-"));
-    let source = match arguments.from {
-        Some(path) => Source::Input(input(path, &arguments.read)?),
-        None => {
-            let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
-            let bursts = Bursts { probability: burst_probability, size: burst_size };
-            let synthetic = Synthetic { seed, rate, count, duplicates, invalid, bursts, regions };
-            if arguments.dry_run {
-                return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
+    let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
+    let bursts = Bursts { probability: burst_probability, size: burst_size };
+    let synthetic = Synthetic { seed, rate, count, duplicates, invalid, bursts, regions };
+    if arguments.dry_run {
+        return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
+    }
+    let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
+    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types)).transpose()?;
+    let job = stream::find(&cluster, &arguments.stream.stream).await?;
+    let (plan, mut converted) = (history::plan(&cluster, job).await?, None);
+    let source = match origin {
+        Some(Origin::Json(input)) => Source::Input(input),
+        Some(Origin::Table(pattern, options)) => {
+            let events =
+                converted.insert(convert(&cluster, (job, &plan), &pattern, options).await?);
+            if events.is_empty() {
+                output::warn(&format!("'{pattern}' has no rows"));
+                Source::Lines(Default::default())
+            } else {
+                Source::Input(events.input())
             }
-            Source::Synthetic(synthetic)
         }
+        None if plan.has_columns() => {
+            let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name your \
+                           events with --from FILE, or --from - for standard input";
+            return Err(Error::BadInput(message.to_owned()));
+        }
+        None => Source::Synthetic(synthetic),
     };
     let options =
         Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
-    let job = stream::find(&cluster, &arguments.stream.stream).await?;
-    let plan = history::plan(&cluster, job).await?;
-    if matches!(options.source, Source::Synthetic(_)) && plan.has_columns() {
-        let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name your \
-                       events with --from FILE, or --from - for standard input";
-        return Err(Error::BadInput(message.to_owned()));
-    }
     if !named {
         output::note(&format!("publisher {publisher}"));
     }
@@ -179,7 +166,26 @@ pub(super) async fn run(
             _ = interrupt.recv() => Err(Error::Interrupted),
         },
     };
-    report(&publisher, &counts, &run, late, output).await
+    let dead = late
+        .as_ref()
+        .ok()
+        .map(|late| counts.dead.load(Ordering::Relaxed) + late.events + late.earlier);
+    report(&publisher, &counts, &run, late, output).await?;
+    let rejected = converted.map_or(0, |events| events.rejected);
+    if arguments.strict { check_strictly(dead, rejected) } else { Ok(()) }
+}
+
+/// Fails unless each row and each event is known to count.
+fn check_strictly(dead: Option<u64>, rejected: u64) -> Result<(), Error> {
+    let why = match (dead, rejected) {
+        (Some(0), 0) => return Ok(()),
+        (None, _) => "it is not known whether all events came in time".to_owned(),
+        (Some(0), _) => format!("{} of the rows were rejected", grouped(rejected)),
+        (Some(dead), _) => {
+            format!("{} of the events are dead letters; see `cortado events dead`", grouped(dead))
+        }
+    };
+    Err(Error::Ended(format!("--strict: {why}. The valid events count")))
 }
 
 /// Says what became of the events. `late` has the reason if the late ones are not known.

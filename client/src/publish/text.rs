@@ -69,7 +69,7 @@ impl Text {
         let part = if is_all { "" } else { " in its first 16 MiB" };
         Error::BadInput(format!(
             "{} has no JSON object{part}, so no event was sent: expected NDJSON, objects or an array of them. \
-             For text that is not UTF-8, say --read encoding=LABEL",
+             For CSV, say --read format=csv; for text that is not UTF-8, --read encoding=LABEL",
             self.name.display()
         ))
     }

@@ -1,10 +1,12 @@
 //! The three formats of `COPY`.
 
+mod encoding;
 mod marks;
 mod reading;
 
 use cortado_engine::sql::{CopyFormat, CopyOptions};
 
+pub(crate) use self::encoding::Transcoder;
 pub(crate) use self::marks::{BINARY_END, BINARY_HEAD};
 use self::marks::{END, ESCAPES};
 pub(crate) use self::reading::Reader;

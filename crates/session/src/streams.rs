@@ -1,6 +1,7 @@
 //! What a statement sends to a stream.
 
 pub(crate) mod events;
+pub(crate) mod files;
 pub(crate) mod lines;
 pub(crate) mod outbox;
 pub(crate) mod port;

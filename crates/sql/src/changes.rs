@@ -328,6 +328,10 @@ pub struct CopyOptions {
     pub format: CopyFormat,
     /// Whether the first line has names.
     pub has_header: bool,
+    /// Whether these must be the names of the columns, in their order.
+    pub matches_header: bool,
+    /// The name of the encoding, unless that is UTF-8.
+    pub encoding: Option<String>,
     /// What stands between values.
     pub delimiter: u8,
     /// What stands for a null.
@@ -348,6 +352,8 @@ impl CopyOptions {
         Self {
             format,
             has_header: false,
+            matches_header: false,
+            encoding: None,
             delimiter,
             null: null.to_owned(),
             quote: b'"',

@@ -295,13 +295,20 @@ pub(crate) struct PublishArguments {
     /// Import old events in any order: windows do not wait for them, and none is retired meanwhile
     #[arg(long)]
     pub(crate) backfill: bool,
-    /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, also
-    /// compressed with gzip, zstd, bzip2 or xz
+    /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, CSV,
+    /// Parquet or a workbook. Text may be compressed with gzip, zstd, bzip2 or xz
     #[arg(long, value_name = "FILE", conflicts_with_all = ["count", "lasts"])]
     pub(crate) from: Option<PathBuf>,
-    /// How --from is read if its first bytes do not tell: encoding=latin1, compression=none
+    /// How --from is read if its name and its first bytes do not tell: format=csv, encoding=latin1,
+    /// delimiter=;
     #[arg(long, value_name = "KEY=VALUE", requires = "from")]
     pub(crate) read: Vec<String>,
+    /// For CSV and workbooks: types of the file's columns, instead of guessed ones: day=date(%d/%m/%Y)
+    #[arg(long, value_name = "COLUMN=TYPE,…", requires = "from")]
+    pub(in crate::cli) types: Vec<super::Types>,
+    /// Exit with code 1 if an event becomes a dead letter, or a row is rejected
+    #[arg(long)]
+    pub(crate) strict: bool,
     /// Print the synthetic events, and send nothing
     #[arg(long, conflicts_with = "from")]
     pub(crate) dry_run: bool,

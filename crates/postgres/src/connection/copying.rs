@@ -11,7 +11,7 @@ use pgwire::messages::copy::{
 
 use super::{Columns, Connection};
 use crate::cancel::cancelled;
-use crate::copy::{BINARY_END, BINARY_HEAD, Reader, write_value};
+use crate::copy::{BINARY_END, BINARY_HEAD, Reader, Transcoder, write_value};
 use crate::failure::Failure;
 use crate::values::Codec;
 use crate::wire::{HEAD_BYTES, IDLE_TIME, PIECE_BYTES};
@@ -21,6 +21,7 @@ const UNWRITTEN_BYTES: usize = 2 << 20;
 
 /// The rows that have come, all checked against their columns.
 struct Received<'o> {
+    transcoder: Option<Transcoder>,
     reader: Reader<'o>,
     columns: Vec<(String, Codec)>,
     rows: InputWriter,
@@ -31,7 +32,10 @@ struct Received<'o> {
 impl Received<'_> {
     /// Takes some bytes, or none at the end.
     fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        self.reader.push(bytes);
+        match &mut self.transcoder {
+            Some(transcoder) => self.reader.push(transcoder.decode(bytes)?.as_bytes()),
+            None => self.reader.push(bytes),
+        }
         loop {
             let number = self.count + 1;
             let malformed = |why: &dyn std::fmt::Display| {
@@ -104,7 +108,10 @@ impl Connection {
             );
             return Err(Failure::new(SqlState::UNSUPPORTED, message));
         }
-        let mut received = Received { reader, columns, rows, count: 0, is_binary };
+        reader.names =
+            options.matches_header.then(|| columns.iter().map(|(name, _)| name.clone()).collect());
+        let transcoder = Transcoder::of(options)?;
+        let mut received = Received { transcoder, reader, columns, rows, count: 0, is_binary };
         self.wire.hold_beside(UNWRITTEN_BYTES);
         let formats = vec![is_binary.into(); width];
         self.wire.send(&CopyInResponse::new(is_binary.into(), width as i16, formats))?;
@@ -147,7 +154,7 @@ impl Connection {
         options: &CopyOptions,
     ) -> Result<(), Failure> {
         let (width, is_binary) = (rows.columns.len(), options.format == CopyFormat::Binary);
-        let zone = self.session.variables().zone();
+        let (zone, transcoder) = (self.session.variables().zone(), Transcoder::of(options)?);
         let (mut columns, is_iso) =
             (with_codecs(rows.columns.clone(), is_binary), self.has_iso_intervals());
         columns.iter_mut().for_each(|(_, codec)| *codec = codec.with_iso_intervals(is_iso));
@@ -168,7 +175,7 @@ impl Connection {
             for (at, (name, _)) in columns.iter().enumerate() {
                 write(at, Some(name.as_bytes()), &mut bytes);
             }
-            self.send_data(&mut bytes)?;
+            self.send_data(&mut bytes, transcoder.as_ref())?;
         }
         loop {
             if is_binary {
@@ -194,19 +201,24 @@ impl Connection {
                     }
                 }
             }
-            self.send_data(&mut bytes)?;
+            self.send_data(&mut bytes, transcoder.as_ref())?;
             if self.wire.is_full() {
                 self.flush_if_full(true).await?;
             }
         }
         if is_binary {
             bytes.extend(BINARY_END);
-            self.send_data(&mut bytes)?;
+            self.send_data(&mut bytes, transcoder.as_ref())?;
         }
         self.wire.send(&CopyDone::new())
     }
 
-    fn send_data(&mut self, bytes: &mut Vec<u8>) -> Result<(), Failure> {
+    fn send_data(
+        &mut self,
+        bytes: &mut Vec<u8>,
+        transcoder: Option<&Transcoder>,
+    ) -> Result<(), Failure> {
+        transcoder.map_or(Ok(()), |transcoder| transcoder.encode(bytes))?;
         self.wire.send_row(MESSAGE_TYPE_BYTE_COPY_DATA, bytes)?;
         bytes.clear();
         Ok(())

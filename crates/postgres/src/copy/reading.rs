@@ -8,6 +8,8 @@ use cortado_protocol::limits::RECORD_BYTES;
 
 use super::marks::{BINARY_END, BINARY_HEAD, END, ESCAPES};
 
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
 /// The values of a row, in buffers that the next row uses again.
 #[derive(Default)]
 pub(crate) struct Row {
@@ -50,6 +52,8 @@ pub(crate) enum Malformed {
     MixedEndings,
     #[error("this is not the binary format")]
     NotBinary,
+    #[error("HEADER match expects the names {0}, and the header has {1}")]
+    OtherHeader(String, String),
 }
 
 /// The number of a row's bytes, and the line break behind them; `None` if the row needs more.
@@ -65,6 +69,8 @@ pub(crate) struct Reader<'o> {
     has_bare_returns: Option<bool>,
     /// The places of the [forced](CopyOptions::forced) columns.
     pub(crate) forced: Vec<(usize, bool)>,
+    /// The names that the header must have, if it must.
+    pub(crate) names: Option<Vec<String>>,
     has_head: bool,
     has_ended: bool,
 }
@@ -78,6 +84,7 @@ impl<'o> Reader<'o> {
             row: Row::default(),
             has_bare_returns: None,
             forced: Vec::new(),
+            names: None,
             has_head: options.has_header || options.format == CopyFormat::Binary,
             has_ended: false,
         }
@@ -93,6 +100,14 @@ impl<'o> Reader<'o> {
         while !self.unread.is_empty() && (is_last || self.unread.len() >= self.wanted) {
             self.row.bytes.clear();
             self.row.values.clear();
+            // Spreadsheets write it, and it would hide in the first value.
+            if !is_binary
+                && self.has_bare_returns.is_none()
+                && self.unread.starts_with(BYTE_ORDER_MARK)
+            {
+                self.unread.advance(BYTE_ORDER_MARK.len());
+                continue;
+            }
             let cut = match is_binary {
                 // `pg_restore` sends empty lines there.
                 false if self.has_ended && self.unread.iter().all(|byte| *byte == b'\n') => {
@@ -120,6 +135,14 @@ impl<'o> Reader<'o> {
             }
             self.unread.advance(bytes + ending.len());
             self.wanted = 0;
+            if let Some(names) = self.names.take() {
+                let found = Vec::from_iter(
+                    self.row.values().map(|name| String::from_utf8_lossy(name.unwrap_or_default())),
+                );
+                if found != names {
+                    return Err(Malformed::OtherHeader(names.join(", "), found.join(", ")));
+                }
+            }
             if !(std::mem::take(&mut self.has_head) || self.has_ended) {
                 self.forced.iter().for_each(|(at, is_null)| {
                     self.row.force(*at, self.options.null.as_bytes(), *is_null)

@@ -1,16 +1,18 @@
 //! What a session does beside running statements: for a prompt, the PostgreSQL port, backups and the nodes' upkeep.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::LazyLock;
 
 use cortado_dataset::Depth;
-use cortado_engine::sql::{Description, Statement, Write};
+use cortado_engine::sql::{Description, SqlState, Statement, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind, RIGHTS};
 use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::part::PartId;
 use cortado_sdk::{Error, Reply};
+use cortado_stream::Columns;
 
 use super::{Call, Session};
 use crate::input::InputWriter;
@@ -24,6 +26,7 @@ use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
 use crate::statements::tables::resume::{resumable, resume};
 use crate::stream_rights::StreamRights;
+use crate::streams::files::write_events;
 use crate::streams::outbox;
 use crate::tables::definition_of;
 use crate::transaction::attempts::Attempts;
@@ -89,6 +92,35 @@ impl Session {
                     planned.as_ref().err().filter(|error| error.is_stale() && self.block.is_none());
                 if stale.is_none() || !attempts.again(&mut self.txn, stale).await? {
                     return planned;
+                }
+            }
+        })
+    }
+
+    /// Reads the files of a pattern as `INSERT … BY NAME` does for a stream with these columns, and writes the events to a
+    /// file of NDJSON. Returns the number of rows that were rejected.
+    ///
+    /// # Errors
+    /// Like [`Session::execute`].
+    pub fn write_events<'a>(
+        &'a mut self,
+        pattern: &'a str,
+        columns: &'a Columns,
+        to: &'a Path,
+        listener: &'a dyn Listener,
+    ) -> Reply<'a, u64> {
+        Box::pin(async move {
+            let mut call = Call { listener, ..Call::silent(&NO_SCRIPT, 0) };
+            loop {
+                self.txn.begin_next();
+                self.txn.begin_statement();
+                match write_events(&mut self.lend(call), pattern, columns, to).await {
+                    Err(error)
+                        if error.code() == SqlState::WRONG_GUESS && call.depth == Depth::Sample =>
+                    {
+                        call.depth = Depth::AfterMisfit;
+                    }
+                    written => return written,
                 }
             }
         })

@@ -41,7 +41,11 @@ impl Reader<'_> {
         };
         self.parser.expect_keyword_is(TO)?;
         if self.takes_word("stdout") {
-            return Ok(Statement::CopyOut(query, self.copy_options()?));
+            let (at, options) = (self.here(), self.copy_options()?);
+            if options.matches_header {
+                return Err(Problem::Unsupported("HEADER match is for COPY FROM".to_owned(), at));
+            }
+            return Ok(Statement::CopyOut(query, options));
         }
         let to = self.parser.parse_literal_string()?;
         if self.parser.peek_token_ref().token == Token::EOF {
@@ -100,6 +104,10 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileEr
             | ("header", "false" | "off" | "0", _)
             | ("freeze", ..) => {}
             ("header", "true" | "on" | "1", _) if has_lines => options.has_header = true,
+            ("header", "match", _) if has_lines => {
+                (options.has_header, options.matches_header) = (true, true)
+            }
+            ("encoding", ..) if has_lines => options.encoding = Some(value),
             ("delimiter", _, Some(sign)) if has_lines && sign != b'\\' => options.delimiter = sign,
             ("null", ..) if has_lines => options.null = value,
             ("quote", _, Some(sign)) if is_csv => (options.quote, options.escape) = (sign, sign),
@@ -109,7 +117,7 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileEr
             ("escape", _, Some(sign)) if is_csv => options.escape = sign,
             _ => {
                 return Err(format!(
-                    "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE, ESCAPE, FORCE_NULL or FORCE_NOT_NULL"
+                    "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE, ESCAPE, ENCODING, FORCE_NULL or FORCE_NOT_NULL"
                 ).into());
             }
         }

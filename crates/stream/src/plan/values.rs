@@ -158,6 +158,13 @@ impl Columns {
         self.layout() == other.layout() && self.time() == other.time()
     }
 
+    /// The column that gets a column of a file or a query by its name: the one with that name, or else with that path.
+    #[must_use]
+    pub fn receiving(&self, name: &str) -> Option<&Column> {
+        let by_path = || self.iter().find(|column| column.path().eq_ignore_ascii_case(name));
+        self.find(name).ok().or_else(by_path)
+    }
+
     /// The column with a name, in any case.
     ///
     /// # Errors

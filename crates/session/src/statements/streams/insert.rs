@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cortado_engine::Field;
 use cortado_engine::sql::{
-    Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, TargetColumn, Work,
+    Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, Work,
 };
 use cortado_sdk::{Error, terms};
 use cortado_stream::{Column, Timing};
@@ -14,7 +14,7 @@ use super::correct::upsert;
 use crate::input::Input;
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Effect, Events, Form};
-
+use crate::streams::files::{target_by_name, target_column};
 use crate::views::named::StreamSchema;
 use crate::{Answer, Kind, Rows, Run, Transaction};
 
@@ -172,18 +172,15 @@ fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
 
 /// The columns whose types, formats and zones decide how the files of an `INSERT` are read.
 fn stream_target(insert: &Insert, schema: &StreamSchema) -> StreamTarget {
-    let described = |column: &Column| TargetColumn {
-        name: column.name().to_owned(),
-        ty: column.ty(),
-        format: column.format().map(str::to_owned),
-        zone: column.zone().map(str::to_owned),
-    };
     let columns = match &insert.columns[..] {
-        [] => schema.columns.iter().map(described).collect(),
+        [] if insert.by_name => return target_by_name(&schema.columns),
+        [] => schema.columns.iter().map(target_column).collect(),
         // An unknown name refuses the statement later.
-        names => {
-            names.iter().map_while(|name| schema.columns.find(name).ok()).map(described).collect()
-        }
+        names => names
+            .iter()
+            .map_while(|name| schema.columns.find(name).ok())
+            .map(target_column)
+            .collect(),
     };
     StreamTarget { columns, by_name: insert.by_name }
 }
@@ -206,7 +203,12 @@ fn check_key(names: &[String], schema: &StreamSchema) -> Result<(), Error> {
 fn named(insert: &Insert, rows: &[Arc<Rows>], schema: &StreamSchema) -> Result<Vec<String>, Error> {
     let given = rows.first().map_or(&[][..], |rows| &rows.columns);
     let names = match &insert.columns[..] {
-        _ if insert.by_name => return Ok(given.iter().map(|(name, _)| name.clone()).collect()),
+        _ if insert.by_name => {
+            let own = |name: &String| {
+                schema.columns.receiving(name).map_or(&**name, Column::name).to_owned()
+            };
+            return Ok(given.iter().map(|(name, _)| own(name)).collect());
+        }
         [] => {
             schema.columns.iter().take(given.len()).map(|column| column.name().to_owned()).collect()
         }
