@@ -76,10 +76,11 @@ pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
+pub use plan::sent_time::SentTime;
 pub use plan::{
     AlertRule, Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, Rollup,
-    SentTime, StreamPlan, Timing, ValueError, Webhook, Window, WindowKey, parse_span, span_text,
-    start_of, without_secrets,
+    StreamPlan, Timing, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,
+    without_secrets,
 };
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};

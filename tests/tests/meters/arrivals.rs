@@ -63,7 +63,7 @@ fn each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_is_a_duplicate(cl
     }
     assert_eq!(meter.csv(EVENTS), first);
     assert_eq!(meter.csv("FROM total"), [DOORS.to_string()]);
-    meter.events(&["stop", "--yes"]);
+    meter.events(&["stop", "--wait"]);
     let counts = meter.events(&["status", "--json"]).json()["events"].take();
     assert_eq!(
         ["counted", "duplicates", "dead"].map(|count| &counts[count]),

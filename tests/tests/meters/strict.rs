@@ -30,7 +30,7 @@ fn refusal(answer: &Answer) -> Value {
 
 /// Ends the stream; returns how many events it has received and counted, and its dead letters.
 pub(super) fn counts(meter: &Meter) -> [u64; 3] {
-    meter.events(&["stop"]);
+    meter.events(&["stop", "--wait"]);
     let counts = meter.events(&["status", "--json"]).json()["events"].take();
     ["received", "counted", "dead"].map(|count| counts[count].as_u64().unwrap())
 }
