@@ -57,6 +57,20 @@ fn codes_do_not_go_into_a_column_of_guessed_numbers() {
 }
 
 #[test]
+fn an_insert_says_what_it_changes_of_a_file() {
+    let insert = |ty: &str, value: &str| {
+        read(
+            "k,n\na,7.1\nb,7.125\n",
+            &format!("CREATE TABLE t (n {ty}); INSERT INTO t SELECT {value} FROM 'f'"),
+        )
+        .1
+    };
+    assert!(insert("decimal(9, 2)", "n").contains("which rounds them"));
+    assert_eq!(insert("decimal(9, 2)", "n::decimal(9, 2)") + &insert("decimal(9, 3)", "n"), "");
+    assert!(insert("text", "md5(n::text)").contains("--types 'n=text'"));
+}
+
+#[test]
 fn an_exponent_makes_floats_only_of_what_floats_hold() {
     let sum = "SELECT sum(cost) FROM 'f'";
     assert_eq!(
@@ -88,6 +102,9 @@ fn a_total_is_named_wherever_it_stands() {
     for (rows, label) in [
         ("Total costs,35.50\nStorage,10.25\nCompute,25.25\n", Some("Total costs")),
         ("a,1\nb,2\nSubtotal,3\nc,4\nd,5\n", Some("Subtotal")),
+        ("Total,30.51\na,10.25\nb,10.13\nc,10.12\n", Some("Total")),
+        ("All services,30.50\na,10.25\nb,20.25\n", Some("All services 30.50")),
+        ("a,3\nb,1\nc,2\n", None),
         ("Total SE,7\nStorage,10\nCompute,25\n", None),
     ] {
         let (_, warnings) = read(&format!("service,cost\n{rows}"), "SELECT sum(cost) FROM 'f'");
@@ -122,6 +139,17 @@ fn a_name_means_one_column_in_all_files() {
 }
 
 #[test]
+fn a_numbered_name_takes_no_other_spelling_from_its_column() {
+    for second in ["k,tax,tax\nb,2,100\n", "k,tax,tax_1\nb,2,100\n"] {
+        let files = [("1.csv", "k,Tax\na,1\n"), ("2.csv", second), ("3.csv", "k,tax\nc,4\n")];
+        assert_eq!(
+            rows_of(sql(&files, "SELECT sum(tax), sum(tax_1) FROM '*.csv'", &[])),
+            quiet("7,100")
+        );
+    }
+}
+
+#[test]
 fn dates_are_dates_or_say_that_they_are_texts() {
     let account = "Tag;Betrag\n25.08.23;10,00\n14.02.24;20,00\n19.11.24;40,00\n";
     let (rows, warnings) = read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'");
@@ -131,6 +159,8 @@ fn dates_are_dates_or_say_that_they_are_texts() {
         read("k,version\na,1.2.10\nb,10.11.12\n", "SELECT max(version) FROM 'f'"),
         quiet("10.11.12")
     );
+    let (rows, warnings) = read("k,version\na,01.02.03\n", "SELECT version FROM 'f'");
+    assert!(rows == "01.02.03" && warnings.contains("date(%d.%m.%y)"), "{rows} {warnings}");
     let (_, warnings) = read("k,day\na,27-Jan-25\nb,03-Feb-25\n", "SELECT max(day) FROM 'f'");
     assert!(warnings.contains("'day' is text, because it has dates such as"), "{warnings}");
 }
@@ -157,6 +187,8 @@ fn long_numbers_in_strings_of_json_are_numbers() {
         read("zip,bytes\n09,9\n12,12345678901234567\n", statements),
         quiet("12345678901234567,12")
     );
+    let versions = ["12345678901234567", "7.1", "7.10"].map(|id| format!("{{\"id\":\"{id}\"}}\n"));
+    assert_eq!(read(&versions.concat(), "SELECT count(DISTINCT id) FROM 'f'").0, "3");
     let ids = "{\"id\":\"12345678901234567\",\"n\":\"9\"}\n{\"id\":\"5\",\"n\":\"10\"}\n";
     assert_eq!(read(ids, "SELECT max(n) FROM 'f' WHERE id LIKE '%'"), quiet("9"));
 }
@@ -201,13 +233,38 @@ fn lines_about_an_account_are_no_header() {
     ] {
         let (rows, warnings) = read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
         assert_eq!(rows, "70.00", "{above}");
-        assert_eq!(warnings.contains("left out, but have values"), !above.contains(':'), "{above}");
+        assert_eq!(warnings.contains("left out, but may be rows"), !above.contains(':'), "{above}");
+    }
+    let summary = "Description,,Amount\nStart,,1.00\nCredits,,2.00\nDebits,,3.00\nEnd,,0.00\n\n";
+    assert_eq!(read(&format!("{summary}{table}"), "SELECT sum(debit) FROM 'f'").0, "70.00");
+    assert_eq!(
+        read("Account:,123\nPeriod:,Jan\n\nday,text,debit\n", "SELECT count(debit) FROM 'f'").0,
+        "0"
+    );
+    for above in ["account,currency,holder\n123,USD,Acme\n", "Konto,DE123,,\nVon,01.01.2025,bis,\n"]
+    {
+        let (_, warnings) = read(&format!("{above}{table}"), "FROM 'f'");
+        assert!(warnings.contains("--read skip=2 reads from there"), "{above}: {warnings}");
     }
     // A table is no preamble, whatever follows it.
     let text = format!(
         "{table}2025-04-03,r3,fee,1.00\n\nkind,count,debit,credit,balance\nall,3,71.00,0,1\n"
     );
     assert_eq!(read(&text, "SELECT sum(debit) FROM 'f'").0, "71.00");
+}
+
+#[test]
+fn a_row_of_words_is_no_header() {
+    let amounts = String::from_iter((1..=5).map(|n| format!("c{n},{n}\n")));
+    for (text, rows) in [
+        ("name,city,phone\nann,Rome,none\n\nbob,Oslo,none\ncy,Bern,12\ndi,Bonn,13\n", "4"),
+        ("name,plan,seats\nacme,pro,\n,,\nbolt,pro,\ncora,free,2\ndune,free,3\n", "4"),
+        ("name,text,hours\nann,\"Hi\n\nThanks, Bob, Acme\nfor,1,2\nand,3,4\",1\nbob,x,2\n", "2"),
+        (&format!("name,n\n{amounts}\nkind,count,sum,most\nall,5,15,5\nodd,3,9,5\n"), "5"),
+        ("#Fields: id,amount\nid,amount\n1,2\n3,4\n", "2"),
+    ] {
+        assert_eq!(read(text, "SELECT count(*) FROM 'f'").0, rows, "{text}");
+    }
 }
 
 #[test]

@@ -166,13 +166,19 @@ pub(super) async fn run(
             _ = interrupt.recv() => Err(Error::Interrupted),
         },
     };
-    let dead = late
-        .as_ref()
-        .ok()
-        .map(|late| counts.dead.load(Ordering::Relaxed) + late.events + late.earlier);
+    let too_late = late.as_ref().ok().map(|late| late.events + late.earlier);
     report(&publisher, &counts, &run, late, output).await?;
-    let rejected = converted.map_or(0, |events| events.rejected);
-    if arguments.strict { check_strictly(dead, rejected) } else { Ok(()) }
+    if !arguments.strict {
+        return Ok(());
+    }
+    let mut invalid = counts.dead.load(Ordering::Relaxed);
+    if counts.known.load(Ordering::Relaxed) > 0 {
+        invalid = invalid.max(run.invalid().await?);
+    }
+    check_strictly(
+        too_late.map(|late| late + invalid),
+        converted.map_or(0, |events| events.rejected),
+    )
 }
 
 /// Fails unless each row and each event is known to count.

@@ -73,6 +73,15 @@ impl<'r> Run<'r> {
         }
     }
 
+    /// The invalid events of the run, which has ended, and of the interrupted ones that it has continued.
+    pub(crate) async fn invalid(&self) -> Result<u64, Error> {
+        let after = self.status_at_end().await?;
+        let opened_ms = self.generations(&after).last().map(|listed| listed.publisher.opened_ms);
+        let own =
+            self.generations(&after).filter(|listed| Some(listed.publisher.opened_ms) == opened_ms);
+        Ok(own.map(|listed| listed.dead).sum())
+    }
+
     /// Counts the late ones among the `valid` events of the run, which has ended.
     pub(crate) async fn too_late(&self, valid: u64) -> Result<TooLate, Error> {
         let after = self.status_at_end().await?;

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cortado_engine::sql::{FileRemarks, FileTable};
-use cortado_engine::{Conversion, Format, TableSchema};
+use cortado_engine::{Conversion, Format, Renamed, TableSchema};
 use cortado_protocol::Rules;
 use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,9 @@ pub struct Discovered {
     /// What else the planner should know.
     #[serde(default)]
     pub remarks: FileRemarks,
+    /// The names that a job must give some fields of headers.
+    #[serde(default)]
+    pub renamed: Renamed,
 }
 
 /// How files are looked at.
@@ -148,7 +151,7 @@ fn complete(
     }
     let all = Vec::from_iter(0..described.columns.len());
     let mut table = described.schema(&all).map_err(Error::BadInput)?;
-    table.files.conversion = CONVERSION;
+    (table.files.conversion, table.files.renamed) = (CONVERSION, contents.renamed.clone());
     let format = look.conclude(&table, &bound(&table, contents.headers), &mut found);
     found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
@@ -157,6 +160,7 @@ fn complete(
         table: described,
         is_sample: !contents.is_whole,
         remarks,
+        renamed: contents.renamed,
         note: format!("read {name} as {format}{colon}{}", found.words.join(", ")),
         warnings: found.warnings.iter().map(warning).collect(),
     })

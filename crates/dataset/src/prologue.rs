@@ -95,11 +95,9 @@ impl Prologue {
         if let Some(fields) = sizes.iter().map(|(fields, _)| *fields).find(is_usual) {
             header.resize(fields, ROW_END.to_owned());
         }
-        match options.discovered.as_deref() {
-            Some(_) if options.conversion.is_first() => names::complete(&mut header, &[]),
-            // While the columns are being found, the headers of all files are completed together.
-            None | Some([]) => {}
-            Some(known) => names::complete(&mut header, known),
+        // While the columns are being found, the headers of all files are completed together.
+        if options.discovered.as_ref().is_some_and(|columns| !columns.is_empty()) {
+            names::complete(&mut header, &options.renamed);
         }
         header.into()
     }

@@ -85,6 +85,7 @@ mod tests {
         let blanks = "#Software: x\r\n#Fields: a b c\r\n1 - \"x y\"\r\n#Fields: a b c\r\n2 -3 z";
         assert_eq!(read(blanks).unwrap(), "\na\tb\tc\n1\t\t\"x y\"\n\n2\t-3\tz\n");
         assert_eq!(read("#fields\ta\tb\nx y\t-\n").unwrap(), "a\tb\nx y\t\n");
+        assert_eq!(read("#Fields: a b\nq=\"x 2\n").unwrap(), "a\tb\nq=\"x\t2\n");
         let changed = read("#Fields: a b\n1 2\n#Fields: b a\n").unwrap_err().to_string();
         assert!(changed.starts_with("line 3 names other fields"), "{changed}");
     }

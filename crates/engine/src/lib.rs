@@ -48,7 +48,7 @@ pub use cortado_formats::columns;
 pub use cortado_formats::decode::{Misspelled, is_code};
 pub use cortado_formats::schema::{
     ColumnSchema, Compression, Conversion, FileOptions, FilePattern, Filler, Format, HeaderError,
-    Layout, PlanError, TableSchema,
+    Layout, PlanError, Renamed, TableSchema,
 };
 pub use cortado_types::budget::{MAP_BYTES, MapError, mebi};
 use cortado_types::calendar;

@@ -9,7 +9,7 @@ pub mod tables;
 
 pub use discovered::{FileRemarks, FileTable};
 pub use document::PlanError;
-pub use files::{Compression, Conversion, FileOptions, Format};
+pub use files::{Compression, Conversion, FileOptions, Format, Renamed};
 pub use layout::{Filler, HeaderError, Layout};
 pub use pattern::FilePattern;
 pub use tables::{ColumnSchema, TableSchema};

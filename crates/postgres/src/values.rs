@@ -163,6 +163,19 @@ impl Codec {
             .ok_or_else(|| Failure::new(code, format!("'{text:.80}' is no {ty:#}")))
     }
 
+    /// Reads a time that begins like `08/17/2022`, as PostgreSQL's `DateStyle` of `ISO, MDY` does.
+    pub(crate) fn read_month_first(self, bytes: &[u8]) -> Option<String> {
+        let text = str::from_utf8(bytes)
+            .ok()
+            .filter(|_| self.ty.is_timestamp() || self.ty == Type::Date)?;
+        let (month, rest) = text.trim().split_once('/')?;
+        let (day, rest) = rest.split_once('/')?;
+        let (year, clock) = rest.split_at_checked(4)?;
+        self.read(format!("{year}-{month:0>2}-{day:0>2}{clock}").as_bytes())
+            .ok()
+            .map(Cow::into_owned)
+    }
+
     pub(crate) fn parameter(self, bytes: Option<&[u8]>) -> Result<Parameter, Failure> {
         let text = bytes.map(|bytes| self.read(bytes)).transpose()?.map(Cow::into_owned);
         Ok(match (self.ty.plain(), text) {

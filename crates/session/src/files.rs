@@ -163,6 +163,10 @@ impl<'o> Files<'o> {
             to.files.insert(written.clone(), found.table.clone());
             to.remarks.insert(written.clone(), found.remarks.clone());
             to.conversion = CONVERSION;
+            to.renamed.remove(written);
+            to.renamed.extend(
+                (!found.renamed.is_empty()).then(|| (written.clone(), found.renamed.clone())),
+            );
             to.sampled.remove(written);
             to.sampled.extend(found.is_sample.then(|| written.clone()));
         }

@@ -108,6 +108,12 @@ impl InputWriter {
         String::from_utf8(time).ok()
     }
 
+    /// Whether the column with this place has a format or a zone.
+    #[must_use]
+    pub fn reads_times(&self, column: usize) -> bool {
+        matches!(&self.0, Writer::Events(_, times) if times.get(column).is_some_and(|own| !own.is_empty()))
+    }
+
     /// Adds a row whose values need no other spelling, and says whether it has. `is_plain` checks the values that stay texts.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cortado_formats::schema::{Conversion, FileRemarks, FileTable};
+use cortado_formats::schema::{Conversion, FileRemarks, FileTable, Renamed};
 use cortado_logical::{StoredTable, StreamTable, ViewTable};
 use cortado_types::{Context, Language, Settings, Type};
 use serde::{Deserialize, Serialize};
@@ -63,6 +63,9 @@ pub struct Catalog {
     /// How the client turns the files into batches. Nodes need not know this.
     #[serde(default, skip_serializing_if = "Conversion::is_first")]
     pub conversion: Conversion,
+    /// For some patterns, the names that it gives fields of their headers. Nodes need not know these either.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub renamed: BTreeMap<String, Renamed>,
     /// What was seen in the files of each pattern.
     #[serde(skip)]
     pub remarks: BTreeMap<String, FileRemarks>,

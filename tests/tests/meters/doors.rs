@@ -89,6 +89,8 @@ fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
     };
     // An export writes instants in UTC without an offset, and a file's local times are in the column's zone.
     let exported = "SELECT id, time AT TIME ZONE 'Europe/Berlin' AS time, code, note, tokens, cost, price, seen, day, paid FROM usage";
+    let plain = format!("COPY usage TO '{}'", path_text(&meter.cluster.path("utc.csv")));
+    meter.sql(&plain).run().exits(0, &["select time AT TIME ZONE 'Europe/Berlin'"]);
     for file in ["out.csv", "out.ndjson", "out.parquet"] {
         meter.csv(&format!("COPY ({exported}) TO '{}'", path_text(&meter.cluster.path(file))));
     }
@@ -127,7 +129,7 @@ fn a_published_table_keeps_what_fits_no_column(cluster: Cluster) {
     meter.write("a.csv", "ID;Time;n;zip\nx;2025-03-02 10:00;1;0.10\ny;2025-03-01 10:00;many;7\n");
     let told =
         ["only the JSON of its events keeps them: zip", "dead letter", "--strict: 1 of the events"];
-    publish(&meter, "usage", "a.csv").args(&["--publisher", "p"]).run().exits(1, &told);
+    publish(&meter, "usage", "a.csv").run().exits(1, &told);
     assert_eq!(
         meter.csv("ALTER STREAM usage ADD COLUMN zip text; SELECT id, n, zip FROM usage"),
         ["x,1,0.10"]
@@ -163,6 +165,10 @@ fn copy_checks_its_header_and_reads_other_encodings(cluster: Cluster) {
         None
     );
     assert_eq!(port.copy("COPY t FROM STDIN (FORMAT csv, ENCODING 'LATIN1')", "b,é\n").error, None);
+    assert_eq!(port.query("CREATE TABLE days (day date, at timestamp)").error, None);
+    assert_eq!(port.copy("COPY days FROM STDIN", "08/17/2022\t1/2/2022 10:30\n").error, None);
+    assert_eq!(port.copy("COPY days FROM STDIN", "17/08/2022\t\\N\n").error.unwrap().0, "22007");
+    assert_eq!(port.query("SELECT * FROM days").rows, ["2022-08-17|2022-01-02 10:30:00"]);
     assert_eq!(port.query("SELECT * FROM t ORDER BY k").rows, ["a|1", "b|Ã©"]);
     assert_eq!(
         port.query("COPY (SELECT v FROM t WHERE k = 'b') TO STDOUT (ENCODING 'LATIN1')")

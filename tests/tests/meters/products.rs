@@ -13,6 +13,7 @@ tests::share_cluster!(
         cloud_events_count_once_in_every_mode,
         lago_gets_its_events_back_and_its_own_refusals,
         both_versions_of_stripe_give_one_event,
+        a_timestamp_that_no_column_reads_is_the_time_of_its_event,
         only_the_token_of_a_publisher_for_one_stream_is_taken
     ]
 );
@@ -255,6 +256,14 @@ fn both_versions_of_stripe_give_one_event(cluster: Cluster) {
     assert_eq!(counts(&product.meter), [12, 9, 0]);
     let ended = product.post(V1, &[FORM], form);
     assert_eq!((ended.status, ended.header("stripe-should-retry")), (409, Some("false")));
+}
+
+fn a_timestamp_that_no_column_reads_is_the_time_of_its_event(cluster: Cluster) {
+    let product =
+        Product::on(cluster, "(identifier text PRIMARY KEY, time timestamp DEFAULT now())");
+    let form = "event_name=x&payload[value]=1&identifier=a&timestamp=1714896000";
+    assert_eq!(product.post(V1, &[FORM], form).status, 200);
+    assert_eq!(product.meter.csv("SELECT time FROM usage"), ["2024-05-05 08:00:00"]);
 }
 
 fn only_the_token_of_a_publisher_for_one_stream_is_taken(cluster: Cluster) {

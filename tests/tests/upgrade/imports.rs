@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tests::cluster::{Released, Running, path_text, wait_for};
+use tests::cluster::{Cortado, Released, path_text, wait_for};
 
 use super::answers::{self, also_after_a_restart, assert_keeps};
 use super::streams::{ask, assert_as_it_was, await_counted, old_rows, rows};
@@ -16,7 +16,12 @@ const LETTERS: &str = "deadletter.validation";
 
 pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
     cluster.start_all();
-    let sent = publish(cluster).wait().ok().json();
+    let strict = publish(cluster).args(&["--strict"]).run();
+    let sent = strict.json();
+    // It also counts the dead letters of the interrupted run.
+    let dead = ask(cluster, WHOLE, &["status"])["publishers"][0]["dead"].as_u64().unwrap();
+    assert!(dead > sent["dead"].as_u64().unwrap(), "{sent}");
+    strict.exits(1, &[&format!("--strict: {dead} of the events")]);
     assert!(sent["batches_known"].as_u64().unwrap() >= 2, "{sent}");
     also_after_a_restart(cluster, || assert_whole(cluster));
 }
@@ -34,7 +39,7 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
     cluster.resume("node-1");
     assert_as_it_was(cluster, STREAM);
     cluster.start_all();
-    let mut publisher = publish(cluster);
+    let mut publisher = publish(cluster).spawn();
     wait_for("the publisher to wait for the full disks", 30, || {
         let status = ask(cluster, STREAM, &["status"]);
         let slowed = status["publishers"][0]["slowed"].as_str().unwrap_or_default();
@@ -50,7 +55,7 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
 pub(super) fn a_stream_gets_newer_rules_while_a_publisher_is_interrupted(cluster: &Released) {
     cluster.start_all();
     ask(cluster, STREAM, &["upgrade"]);
-    publish(cluster).wait().ok();
+    publish(cluster).run().ok();
     assert_whole(cluster);
     // A new publisher sends the first line again. The new rules refuse it in the same words.
     let (file, again) = (cluster.path("inputs/imports.ndjson"), cluster.path("again.ndjson"));
@@ -68,10 +73,10 @@ pub(super) fn a_stream_gets_newer_rules_while_a_publisher_is_interrupted(cluster
     });
 }
 
-fn publish(cluster: &Released) -> Running {
+fn publish(cluster: &Released) -> Cortado {
     let file = path_text(&cluster.path("inputs/imports.ndjson"));
     let publish = cluster.cortado(&["events", "publish", "--stream", STREAM, "--json"]);
-    publish.args(&["--publisher", "archive", "--from", &file]).spawn()
+    publish.args(&["--publisher", "archive", "--from", &file])
 }
 
 /// Checks that the stream has the counts, the windows and the dead letters of the whole file.

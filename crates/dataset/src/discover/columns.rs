@@ -1,8 +1,8 @@
 //! The columns of all files of a pattern, with the values that were seen in each.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
-use cortado_engine::Type;
+use cortado_engine::{Renamed, Type};
 use cortado_protocol::job::FileSpec;
 use percent_encoding::percent_decode_str;
 
@@ -27,8 +27,7 @@ pub(super) struct Contents {
     pub(super) has_sheets: bool,
     /// Whether they have one column, and blank lines.
     pub(super) has_blank_lines: bool,
-    /// The names of columns whose case alone tells them from others, by their spelling in the files.
-    pub(super) renamed: BTreeMap<String, String>,
+    pub(super) renamed: Renamed,
     /// The structs whose fields are columns.
     pub(super) structs: Vec<String>,
 }
@@ -42,7 +41,7 @@ impl Contents {
             is_whole: true,
             has_sheets: false,
             has_blank_lines: false,
-            renamed: BTreeMap::new(),
+            renamed: Renamed::new(),
             structs: Vec::new(),
         }
     }

@@ -366,7 +366,19 @@ impl Chooser<'_> {
         };
         let [one, other] = match fitting[..] {
             [] => return Ok(None),
-            [only] => return choice(only, only.day() == Some(times::SHORT_WITH_POINTS)),
+            [only] if only.day() != Some(times::SHORT_WITH_POINTS) => return choice(only, false),
+            // Only a day behind the twelfth tells dates from versions.
+            [only] if column.values().any(|value| value.trim_ascii() >= &b"13"[..]) => {
+                return choice(only, true);
+            }
+            [only] => {
+                self.is_in_doubt = true;
+                let (name, format) = (&column.name, only.format.as_deref().unwrap_or_default());
+                return Err(Untyped(format!(
+                    "may have dates, times or versions; for dates, say --types '{name}={}({format})'",
+                    only.ty
+                )));
+            }
             [one, other, ..] => [one, other],
         };
         self.is_in_doubt = true;
@@ -391,8 +403,9 @@ impl Chooser<'_> {
         if column.values().all(lookalikes::is_date) {
             let example = String::from_utf8_lossy(column.values().next()?);
             return Some(Untyped(format!(
-                "has dates such as {example} in an unknown spelling, so it is compared by its characters; give their \
-                 format, as in --types '{name}=date(%d-%b-%y)', or convert them in the query"
+                "has dates such as {example} in an unknown spelling, so it is compared by its characters; say \
+                 --types '{name}=date(FORMAT)' or '{name}=timestamp(FORMAT)' with directives such as %d %m %b %Y %H %M, or \
+                 convert them in the query"
             )));
         }
         let numbers =
@@ -406,7 +419,7 @@ impl Chooser<'_> {
         };
         let example = String::from_utf8_lossy(example);
         Some(Untyped(format!(
-            "has amounts such as {example} in an unusual spelling, so it is compared by its characters; {advice}"
+            "has amounts such as {example} that are not taken for numbers, so it is compared by its characters; {advice}"
         )))
     }
 

@@ -4,6 +4,19 @@ use super::columns::Column;
 
 /// The first letters of the months in English, German, French and Spanish.
 const MONTHS: &str = "jan feb mar apr may jun jul aug sep oct nov dec mär mrz mai okt dez fév avr jui aoû déc ene abr ago dic";
+const FULL_MONTHS: [&str; 11] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
 /// The codes of the most traded currencies.
 const CURRENCIES: &str = "USD EUR JPY GBP CNY AUD CAD CHF HKD SGD SEK KRW NOK NZD INR MXN TWD ZAR BRL DKK PLN THB ILS IDR CZK AED TRY HUF";
 /// Most characters beside the number of an amount, as in `- 12.50 CR`.
@@ -23,6 +36,16 @@ pub(super) fn is_date(value: &[u8]) -> bool {
         Vec::from_iter(text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()));
     let is_month =
         |word: &&str| word.len() <= 10 && MONTHS.split(' ').any(|month| word.starts_with(month));
+    // Bills are often for a month.
+    match (&words[..], &numbers[..]) {
+        ([month], [year]) if is_month(month) && text.contains([' ', '-', '/']) => {
+            return is_year(year) && (month.len() == 3 || FULL_MONTHS.contains(month));
+        }
+        ([], [month, year]) if text.contains('/') => {
+            return is_within(month, 12) && is_full_year(year);
+        }
+        _ => {}
+    }
     // A weekday may stand before the month, and `am` and a zone behind the time.
     if words.len() <= 5 && words.iter().take(3).any(is_month) {
         return matches!(numbers[..], [day, year, ..] if is_within(day, 31) && is_year(year) || is_full_year(day) && is_within(year, 31));
@@ -79,6 +102,9 @@ mod tests {
     fn dates_in_unknown_spellings_are_told_from_versions_and_codes() {
         for date in [
             "27-Jan-25",
+            "Jan-25",
+            "January 2025",
+            "01/2025",
             "Jan 5, 2024 3:00:00 PM PST",
             "Tue, 05 Mar 2024 10:00:00 GMT",
             "5. März 2024",

@@ -205,7 +205,9 @@ impl<'c> Numbers<'c> {
 
     /// Whether the values are written as results write numbers.
     pub(super) fn are_plain(&self) -> bool {
-        self.units.is_empty()
+        let scales = self.examples.iter().map(|number| Digits::of(number, b'.').fraction);
+        BTreeSet::from_iter(scales).len() == 1
+            && self.units.is_empty()
             && self.examples.concat().iter().all(|byte| b"0123456789-.".contains(byte))
     }
 

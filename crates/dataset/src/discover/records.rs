@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
+use std::sync::Arc;
 
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{ROW_END, Records};
@@ -65,7 +66,8 @@ fn collect(
 ) -> Result<Contents, Error> {
     let files = scan::headers(root, table, &look.listing.files)?.into_iter();
     let mut headers: Vec<_> = files.map(|file| file.spec).collect();
-    let renamed = names::complete_all(&mut headers);
+    let renamed = names::of_other_cases(headers.iter().map(|file| &file.header[..]));
+    headers.iter_mut().for_each(|file| names::complete(Arc::make_mut(&mut file.header), &renamed));
     let (mut columns, mut places, mut with_news) =
         (Columns::default(), Vec::new(), BTreeSet::new());
     for (at, file) in headers.iter().enumerate() {

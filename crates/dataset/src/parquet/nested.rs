@@ -38,7 +38,10 @@ impl Leaf {
             let digits = String::from_iter(text.iter().map(|byte| format!("{byte:02x}")));
             *text = format!("\\x{digits}").into_bytes();
         }
-        if self.is_bare && !is_key && !matches!(&text[..], b"NaN" | b"inf" | b"-inf") {
+        if self.is_bare && shape == Shape::List && text == b"NaN" {
+            // As in a plain column: no float of an array is NaN, and data frames mean null by it.
+            out.extend_from_slice(b"null");
+        } else if self.is_bare && !is_key && !matches!(&text[..], b"NaN" | b"inf" | b"-inf") {
             out.extend_from_slice(text);
         } else if shape == Shape::Json {
             write_string(&String::from_utf8_lossy(text), out);

@@ -39,33 +39,46 @@ pub(super) fn open(
     let plain = column.clone().into_builder().set_dictionary_page_offset(dictionary);
     let plain = plain.set_compression(Compression::UNCOMPRESSED).build()?;
     let packed = SerializedPageReader::new(Arc::clone(file), &plain, rows, None)?;
-    Ok(Box::new(Pages { packed, packing }))
+    Ok(Box::new(Pages { packed, packing, next: None }))
 }
 
 struct Pages {
     packed: SerializedPageReader<File>,
     packing: Compression,
+    next: Option<Page>,
+}
+
+impl Pages {
+    /// Reads the next page that has entries, unless it is read already. Arrow writes empty pages among those of lists, which the
+    /// crate would take for the end.
+    fn look_ahead(&mut self) -> Result<()> {
+        while self.next.is_none() {
+            let Some(page) = self.packed.get_next_page()? else { break };
+            self.next =
+                Some(page).filter(|page| page.num_values() > 0 || page.is_dictionary_page());
+        }
+        Ok(())
+    }
 }
 
 impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
-        self.peek_next_page()?;
-        let page = self.packed.get_next_page()?;
-        page.map(|page| unpacked(page, self.packing)).transpose()
+        self.look_ahead()?;
+        self.next.take().map(|page| unpacked(page, self.packing)).transpose()
     }
 
+    /// The crate's own look at a damaged page ends the program.
     fn peek_next_page(&mut self) -> Result<Option<PageMetadata>> {
-        loop {
-            match self.packed.peek_next_page()? {
-                // Arrow writes such pages among those of lists, and the crate would take one for the end.
-                Some(page) if page.num_levels == Some(0) => self.packed.skip_next_page()?,
-                next => return Ok(next),
-            }
-        }
+        self.look_ahead()?;
+        Ok(self.next.as_ref().map(|page| PageMetadata {
+            num_rows: None,
+            num_levels: Some(page.num_values() as usize),
+            is_dict: page.is_dictionary_page(),
+        }))
     }
 
     fn skip_next_page(&mut self) -> Result<()> {
-        self.packed.skip_next_page()
+        self.look_ahead().map(|()| self.next = None)
     }
 }
 

@@ -175,6 +175,11 @@ fn an_empty_page_ends_no_column() {
 }
 
 #[test]
+fn nan_in_a_list_is_null() {
+    assert_eq!(lines("lists.parquet", &["x"])[0], r#"\"{0.5,null}\","#);
+}
+
+#[test]
 fn more_rows_than_a_file_can_hold_are_refused() {
     let file = File::open(data("zstd-2.parquet")).unwrap();
     let metadata = ParquetMetaDataReader::new().parse_and_finish(&file).unwrap();

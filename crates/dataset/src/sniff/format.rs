@@ -32,7 +32,7 @@ pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>,
         ndjson::Guess::Lines => Ok(Some(Format::Ndjson)),
         ndjson::Guess::Document => Err(Unreadable(
             "this is JSON, but not one object on each line: convert it, for example with jq -c '.[]' \
-             if it is a list"
+             if it is a list, and otherwise with jq -c ."
                 .to_owned())),
         ndjson::Guess::Other => Ok(Some(Format::Csv)),
     }

@@ -9,8 +9,8 @@ use super::start::MOST_RECORDS;
 
 /// Most lines of a preamble.
 const MOST_LINES: usize = 50;
-/// So many rows of several values are a table, and no preamble.
-const TABLE_ROWS: usize = 3;
+/// So many lines of several values are a table, and no preamble.
+const TABLE_ROWS: usize = 4;
 
 type Record<'t> = Vec<Cow<'t, [u8]>>;
 
@@ -21,44 +21,76 @@ pub(super) struct Found {
     pub(super) fields: usize,
     /// The lines above it.
     pub(super) lines: u64,
-    /// Whether some of these may be rows.
-    pub(super) has_rows: bool,
+    pub(super) above: Above,
 }
 
-/// The widest header with several rows, or else with one; unless the lines above it are a table.
+/// What stands above a header.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Above {
+    /// It may well be the table that is meant.
+    Table,
+    /// It is unlike the table below, but has lines that may be rows.
+    Values,
+    /// Only titles and keys.
+    Keys,
+}
+
+/// The widest header with several rows, or else with one; unless it is a row of the table that the file begins with.
 pub(super) fn find(dialect: Dialect, sample: &Sample) -> Option<Found> {
-    let lines = sample.text.split_inclusive(|byte| *byte == b'\n').take(MOST_LINES + MOST_RECORDS);
-    let records = Vec::from_iter(
-        lines.map(|line| Records::new(dialect, line, true).next().unwrap_or_default()),
-    );
-    let headers =
-        (0..records.len().min(MOST_LINES + 1)).filter(|at| rows_below(&records[*at..]) > 0);
+    let records = by_lines(dialect, sample);
+    let is_last =
+        |at: usize| sample.whole && records[at + 1..].iter().all(|record| reach(record) == 0);
+    let headers = (0..records.len().min(MOST_LINES + 1))
+        .filter(|at| rows_below(&records[*at..]) > 0 || is_header(&records[*at]) && is_last(*at));
     let rank = |at: &usize| {
         let fields = reach(&records[*at]);
         (fields > 2 && rows_below(&records[*at..]) > 1, fields)
     };
     let at = headers.rev().max_by_key(rank)?;
-    let (above, fields) = (&records[..at], reach(&records[at]));
-    let is_set_off = above.last().is_some_and(|record| reach(record) == 0);
+    let (above, header, rows) = (&records[..at], &records[at], rows_below(&records[at..]));
+    let (fields, is_set_off) = (reach(header), above.last().is_some_and(|last| reach(last) == 0));
+    let is_about =
+        |record: &Record<'_>| reach(record) <= 1 || record.iter().any(|field| has_key(field));
     let is_unlike = |record: &Record<'_>| {
-        record.len().abs_diff(records[at].len()) > 1
-            || reach(record) == 0
-            || record.iter().any(|field| has_key(field))
-    };
-    let is_row = |record: &Record<'_>| {
-        record.iter().any(|field| is_value(field)) && !record.iter().any(|field| has_key(field))
+        is_about(record)
+            || record.len().abs_diff(header.len()) > usize::from(!is_set_off)
+            || is_set_off && reach(record) + 1 < fields
     };
     let is_table = |rows: &[Record<'_>]| {
-        rows.iter().all(|row| is_row(row) && reach(row) > 2 && row.len() == rows[0].len())
+        let filled = |row: &Record<'_>| row.iter().filter(|field| !field.is_empty()).count();
+        rows.iter().all(|row| !is_about(row) && filled(row) > 2 && row.len() == rows[0].len())
     };
-    let has_header = above.iter().any(|record| is_header(record) && reach(record) + 1 >= fields);
-    let is_apart = is_set_off || above.iter().all(is_unlike) && !has_header;
-    let has_text = above.iter().any(|record| reach(record) > 0);
-    (has_text && is_apart && !above.windows(TABLE_ROWS).any(is_table)).then(|| Found {
-        fields,
-        lines: at as u64,
-        has_rows: above.iter().any(is_row),
-    })
+    let has_table = above.windows(TABLE_ROWS).any(is_table)
+        || (0..at).any(|from| rows_below(&above[from..]) > rows);
+    let first = above.iter().find(|record| reach(record) > 0)?;
+    let above = match above {
+        _ if above.iter().all(is_about) && (rows > 0 || is_set_off) => Above::Keys,
+        _ if rows == 0 => return None,
+        _ if above.iter().all(is_unlike) && !has_table => Above::Values,
+        _ if reach(first) == fields || first.len() == header.len() && reach(first) > fields => {
+            return None;
+        }
+        _ => Above::Table,
+    };
+    Some(Found { fields, lines: at as u64, above })
+}
+
+/// For each of the first lines the record that begins on it, or else none with fields.
+fn by_lines(dialect: Dialect, sample: &Sample) -> Vec<Record<'_>> {
+    let (mut records, mut all) = (Records::new(dialect, &sample.text, sample.whole), Vec::new());
+    let line_feeds = |text: &[u8]| memchr::memchr_iter(b'\n', text).count();
+    while let (start, true) = (records.position(), all.len() < MOST_LINES + MOST_RECORDS)
+        && let Some(record) = records.next()
+    {
+        let text = &sample.text[start..records.position()];
+        let lines = line_feeds(text) + usize::from(!text.ends_with(b"\n"));
+        let within: usize = record.iter().map(|field| line_feeds(field)).sum();
+        let end = all.len() + lines;
+        all.resize(end.saturating_sub(within + 1), Vec::new());
+        all.push(record);
+        all.resize(end, Vec::new());
+    }
+    all
 }
 
 /// The number of fields up to the last one that is not empty.

@@ -7,7 +7,7 @@ use cortado_engine::TableSchema;
 use cortado_engine::csv::{Dialect, Records};
 
 use super::delimiter::CANDIDATES;
-use super::preamble;
+use super::preamble::{self, Above, Found};
 use super::sample::{Findings, Sample, counted, is_period};
 use super::start::{MOST_LINES, MOST_RECORDS};
 use crate::Error;
@@ -22,7 +22,7 @@ pub(super) fn find(
     found: &mut Findings,
 ) -> Result<Option<u64>, Error> {
     let delimiters = table.files.delimiter.map_or_else(|| CANDIDATES.to_vec(), |said| vec![said]);
-    let mut has_rows = false;
+    let mut warning = None;
     let mut of_file = |sample: &Sample| {
         let dialect = |delimiter: &u8| Dialect { delimiter: *delimiter, ..table.files.dialect() };
         let readings =
@@ -33,19 +33,24 @@ pub(super) fn find(
         let titles = usual.titles(sample);
         let below =
             below.max().filter(|header| header.fields + 1 >= usual.fields && header.lines > titles);
-        has_rows |= below.is_some_and(|header| header.has_rows);
-        Some(below.map_or(titles, |header| header.lines))
+        let Some(Found { lines, above, .. }) = below else { return Some(titles) };
+        let (name, count) = (&sample.name, counted(lines, "line"));
+        warning = warning.take().or(match above {
+            Above::Keys => None,
+            Above::Values => Some(format!(
+                "{name} has {count} above its header, which are left out, but may be rows; --read skip=0 keeps them, and skip={lines} ends this warning"
+            )),
+            Above::Table => Some(format!(
+                "{name} seems to have another header below {count}; --read skip={lines} reads from there, and skip={titles} ends this warning"
+            )),
+        });
+        Some(if above == Above::Table { titles } else { lines })
     };
     let mut counts = samples.iter().filter_map(|sample| Some((&sample.name, of_file(sample)?)));
     let Some((first, lines)) = counts.next() else { return Ok(None) };
     match counts.find(|(_, other)| *other != lines) {
         None => {
-            found.warnings.extend(has_rows.then(|| {
-                format!(
-                    "the {} above the header are left out, but have values; --read skip=0 keeps them, and skip={lines} ends this warning",
-                    counted(lines, "line")
-                )
-            }));
+            found.warnings.extend(warning);
             Ok(Some(lines).filter(|lines| *lines > 0))
         }
         Some((name, other)) => Err(Error::BadInput(format!(

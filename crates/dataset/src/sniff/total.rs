@@ -56,6 +56,7 @@ pub(super) fn warnings(table: &TableSchema, samples: &[Sample]) -> Vec<String> {
 }
 
 /// The label of a row before the last one that has the sum of all others, or of those above or below it up to the next label.
+/// Or else the first row, if it has the sum of all others.
 fn earlier_total(table: &TableSchema, sample: &Sample) -> Option<String> {
     let (layout, records) = sample.records(table)?;
     let records =
@@ -70,14 +71,30 @@ fn earlier_total(table: &TableSchema, sample: &Sample) -> Option<String> {
     let is_total = |(place, at): &(usize, &usize)| {
         let from = place.checked_sub(1).map_or(0, |before| labelled[before] + 1);
         let to = labelled.get(place + 1).copied().unwrap_or(records.len());
-        let sums = |rows, all| has_sum(table, (&layout, all), &records[**at], rows);
+        let sums = |rows, all| {
+            has_sum(
+                table,
+                (&layout, if all { Sum::Rounded } else { Sum::Part }),
+                &records[**at],
+                rows,
+            )
+        };
         **at + 1 < records.len()
             && (sums(&records[from..**at], true)
                 || sums(&records[**at + 1..to], true)
                 || *place == 0 && sums(&others, sample.whole || **at > 0))
     };
-    let (_, at) = labelled.iter().enumerate().take(MOST_RECORDS).find(is_total)?;
-    label(&records[*at])
+    if let Some((_, at)) = labelled.iter().enumerate().take(MOST_RECORDS).find(is_total) {
+        return label(&records[*at]);
+    }
+    // Without a label, small numbers add up by chance.
+    let (first, others) = records.split_first().filter(|_| sample.whole)?;
+    let is_long =
+        |field: &Cow<'_, [u8]>| field.iter().filter(|byte| byte.is_ascii_digit()).count() > 3;
+    let long =
+        first.iter().map(|field| if is_long(field) { field.clone() } else { Cow::default() });
+    has_sum(table, (&layout, Sum::Exact), &long.collect(), others)
+        .then(|| String::from_utf8_lossy(&first.join(&b' ')).trim().to_owned())
 }
 
 fn ends_with_total(table: &TableSchema, sample: &Sample) -> Option<bool> {
@@ -99,7 +116,8 @@ fn ends_with_total(table: &TableSchema, sample: &Sample) -> Option<bool> {
     };
     let mut empty = (0..last.len()).filter(|field| last[*field].is_empty());
     let lacks = empty.any(|field| others().all(|record| !record[field].is_empty()));
-    Some(lacks && has_sum(table, (&layout, sample.whole), &last, &others().collect::<Vec<_>>()))
+    let sum = if sample.whole { Sum::Exact } else { Sum::Part };
+    Some(lacks && has_sum(table, (&layout, sum), &last, &others().collect::<Vec<_>>()))
 }
 
 fn is_label(field: &[u8]) -> bool {
@@ -111,10 +129,20 @@ fn is_label(field: &[u8]) -> bool {
     words.len() <= 3 && words.iter().any(|word| LABELS.contains(word))
 }
 
-/// Whether a number of a row is the sum of the others; or at least that, if these are not `all`.
+/// How a total relates to some rows.
+#[derive(Clone, Copy)]
+enum Sum {
+    Exact,
+    /// Each of them may be rounded.
+    Rounded,
+    /// It has further rows.
+    Part,
+}
+
+/// Whether a number of a row is the sum of the others.
 fn has_sum(
     table: &TableSchema,
-    (layout, all): (&Layout, bool),
+    (layout, kind): (&Layout, Sum),
     row: &Record<'_>,
     others: &[Record<'_>],
 ) -> bool {
@@ -130,8 +158,11 @@ fn has_sum(
             Some(column.approximate(number))
         };
         let sum: f64 = others.iter().filter_map(number).sum();
-        let is_sum =
-            |total: f64| (total - sum).abs() <= sum.abs() * 1e-9 || !all && total.abs() > sum.abs();
+        let is_sum = |total: f64| match kind {
+            Sum::Exact => (total - sum).abs() <= sum.abs() * 1e-9,
+            Sum::Rounded => (total - sum).abs() <= sum.abs() * 1e-2,
+            Sum::Part => total.abs() >= sum.abs() * (1.0 - 1e-9),
+        };
         others.len() > 1 && sum != 0.0 && number(row).is_some_and(is_sum)
     })
 }

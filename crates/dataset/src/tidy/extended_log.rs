@@ -22,10 +22,12 @@ pub(crate) fn begins(text: &[u8], options: &FileOptions) -> bool {
 /// The header that a line has, if it is the directive for that.
 fn names_in(line: &[u8]) -> Option<Vec<u8>> {
     let (directive, names) = line.split_at_checked("#fields:".len())?;
+    // Some servers write CSV below such directives.
+    let is_list = names.iter().any(|byte| b",;|".contains(byte));
     let names = names.split(u8::is_ascii_whitespace).filter(|name| !name.is_empty());
     let is_header =
         [b"#fields:", b"#fields\t"].iter().any(|own| directive.eq_ignore_ascii_case(*own));
-    is_header.then(|| Vec::from_iter(names).join(&b'\t'))
+    (is_header && !is_list).then(|| Vec::from_iter(names).join(&b'\t'))
 }
 
 pub(super) struct ExtendedLog<R> {
@@ -72,9 +74,11 @@ impl<R: Read> ExtendedLog<R> {
 }
 
 fn fields(line: &[u8]) -> Vec<&[u8]> {
-    let (has_tabs, mut is_quoted) = (line.contains(&b'\t'), false);
+    let (has_tabs, mut is_quoted, mut before) = (line.contains(&b'\t'), false, b' ');
     let ends_field = |byte: &u8| {
-        is_quoted ^= *byte == b'"';
+        // A quote opens only a whole field, or follows the first one of a pair.
+        is_quoted ^= *byte == b'"' && (is_quoted || b" \"".contains(&before));
+        before = *byte;
         if has_tabs { *byte == b'\t' } else { *byte == b' ' && !is_quoted }
     };
     line.split(ends_field).map(|field| if field == b"-" { &[] } else { field }).collect()

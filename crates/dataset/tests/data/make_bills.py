@@ -35,7 +35,7 @@ bill = pa.table({name: pa.array(values, kind) for name, (kind, values) in COLUMN
 pq.write_table(bill, HERE / "parquet" / "bill.parquet", row_group_size=3, store_schema=False)
 
 # Arrow writes a page without values behind a long list.
-lists = pa.table({"k": [list(range(size)) for size in [9, 1]]})
+lists = pa.table({"k": [list(range(size)) for size in [9, 1]], "x": [[0.5, float("nan")], []]})
 pq.write_table(lists, HERE / "parquet" / "lists.parquet", data_page_size=1, write_batch_size=2)
 
 # The format of the cells hides their times.

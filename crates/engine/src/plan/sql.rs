@@ -127,6 +127,7 @@ fn plan(name: &str, work: &Work, catalog: &Catalog) -> Result<(Planned, Catalog)
         let files = catalog.files.get(name).ok_or_else(|| Unprepared::NeedsFiles(name.clone()))?;
         let mut schema = files.schema(&table.needed).map_err(wrong)?;
         schema.files.conversion = catalog.conversion;
+        schema.files.renamed = catalog.renamed.get(name).cloned().unwrap_or_default();
         tables.push(schema);
         programs.push(table.program);
     }

@@ -4,6 +4,7 @@
 //!
 //! Nodes read CSV. Clients convert the other formats ([`crate::columns`]).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_protocol::Rules;
@@ -126,7 +127,7 @@ pub enum Conversion {
     #[default]
     V1,
     /// It drops byte-order marks at the starts of lines, ends a line between objects of JSON, and reads W3C logs. A cell
-    /// keeps the time that its format hides, and a name means the same column in all files.
+    /// keeps the time that its format hides.
     V2,
 }
 
@@ -137,6 +138,9 @@ impl Conversion {
         *self == Self::V1
     }
 }
+
+/// The names of columns that only their case tells from others, by their spellings in headers.
+pub type Renamed = BTreeMap<String, String>;
 
 /// What a table says about its files. `None`: nothing is said, and the default holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -177,6 +181,8 @@ pub struct FileOptions {
     pub rules: Rules,
     /// How the client of that job turns them into batches.
     pub conversion: Conversion,
+    /// The names that it gives some fields.
+    pub renamed: Renamed,
     /// The names of all columns, needed or not, if they were found in the files and no plan lists them.
     pub discovered: Option<Arc<[String]>>,
     /// Whether only some rows were seen for these options and the types. A row that may contradict them fails the job.

@@ -59,7 +59,14 @@ impl Received<'_> {
             for (at, (value, (name, codec))) in row.values().zip(&self.columns).enumerate() {
                 let read = |value| {
                     let time = if self.is_binary { None } else { self.rows.time_of(at, value) };
-                    time.map_or_else(|| codec.read(value), |time| Ok(time.into()))
+                    time.map_or_else(|| codec.read(value), |time| Ok(time.into())).or_else(|why| {
+                        let is_open = !self.is_binary && !self.rows.reads_times(at);
+                        is_open
+                            .then(|| codec.read_month_first(value))
+                            .flatten()
+                            .map(Cow::Owned)
+                            .ok_or(why)
+                    })
                 };
                 let at_place = |why: Failure| why.at(format_args!("row {number}, column '{name}'"));
                 values.push(value.map(read).transpose().map_err(at_place)?);

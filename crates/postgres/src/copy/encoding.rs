@@ -77,7 +77,9 @@ impl Transcoder {
             None => (Cow::default(), true),
             Some((encoding, _)) => {
                 let (encoded, _, is_lossy) = encoding.encode(&text);
-                (encoded, is_lossy)
+                // The encoders of Japanese write `¥` as a backslash.
+                let is_changed = encoding.decode_without_bom_handling(&encoded).0 != text;
+                (encoded, is_lossy || is_changed)
             }
         };
         if is_lossy {
@@ -123,6 +125,7 @@ mod tests {
             assert!(transcoder.encode(&mut written).is_ok() && written == bytes, "{name}");
             assert!(transcoder.encode(&mut "😀".into()).is_err(), "{name}");
         }
+        assert!(of("SJIS").ok().flatten().unwrap().encode(&mut "¥".into()).is_err());
         assert!(
             matches!(of("Unicode"), Ok(None)) && of("utf-16").is_err() && of("SQL_ASCII").is_err()
         );

@@ -58,8 +58,11 @@ pub(crate) async fn write_events(
             "'{pattern}' has none of the stream's columns, so no event was sent: the stream has {own}, and the file has {others}"
         )));
     }
-    if !others.is_empty() {
-        let names = Vec::from_iter(others.iter().map(|name| name.as_str())).join(", ");
+    let is_unread =
+        |name: &&str| !columns.iter().any(|column| column.path().starts_with(&format!("{name}.")));
+    let names =
+        Vec::from_iter(others.iter().map(|name| name.as_str()).filter(is_unread)).join(", ");
+    if !names.is_empty() {
         run.cx.note(&format!("the stream has no columns for these, so only the JSON of its events keeps them: {names}"));
     }
     // As texts they keep their characters.

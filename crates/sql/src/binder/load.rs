@@ -59,6 +59,8 @@ impl Binder<'_> {
         }
         if self.is_corrected() {
             self.check_codes(&rows, &given)?;
+            let rounded = self.rounded_columns(&rows, &given);
+            self.plan.scalars.program.remarks.warnings.extend(rounded);
             let targets = rows.columns.iter().zip(&given).map(|(from, to)| (from.id, to.ty));
             match target.stream.columns.is_empty() {
                 true => self.prefer_declared(&rows, &Vec::from_iter(targets)),

@@ -10,7 +10,7 @@ use sqlparser::tokenizer::Span;
 use super::Binder;
 use super::error::{Binding, wrong};
 use super::findings::{FileTimes, Loss, Retyped};
-use super::scope::Rows;
+use super::scope::{Column, Rows};
 use crate::spec::StreamTarget;
 
 /// The way of some columns from the files to the result.
@@ -76,6 +76,28 @@ impl Binder<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A warning for each column of a file that has more fractional digits than the declared column which rounds it.
+    pub(super) fn rounded_columns(&self, rows: &Rows, targets: &[&StoredColumn]) -> Vec<String> {
+        let rounds = |(from, to): &(&Column, &&StoredColumn)| {
+            let is_declared = to.declared.is_some_and(|declared| declared != Declared::Nothing);
+            let scales = self.plan.scalars.column_type(from.id).scale().zip(to.ty.scale());
+            is_declared
+                && !self.plan.files.is_empty()
+                && scales.is_some_and(|(has, keeps)| has > keeps)
+        };
+        let warnings = |(from, to): (&Column, &&StoredColumn)| {
+            let origins = self.lineage(rows, [from.id].into()).origins.into_iter();
+            let names = origins.map(|(files, column, _)| (&self.plan.files[files].name, column));
+            // The session stages rows in files of its own.
+            let names = names.filter(|(pattern, _)| self.catalog.remarks.contains_key(*pattern));
+            Vec::from_iter(names.map(|(pattern, column)| {
+                let (name, target) = (&self.catalog.files[pattern].columns[column].0, &to.name);
+                format!("'{pattern}': the column '{name}' has more fractional digits than the table's column '{target}', which rounds them; a cast ends this warning")
+            }))
+        };
+        rows.columns.iter().zip(targets).filter(rounds).flat_map(warnings).collect()
     }
 
     /// Notes the files with several currencies of which a query adds up numbers with fractions.
@@ -180,6 +202,10 @@ impl Binder<'_> {
                     columns.extend(scalars.as_column(value[0]));
                 }
                 Op::Call(Function::Concat, parts) if with_parts => open.extend(parts.iter()),
+                // Such as the `md5` of a cast.
+                Op::Call(_, parts) if with_parts && scalars.ty(node) == Type::Text => {
+                    open.extend(parts.iter().filter(|part| scalars.ty(**part) == Type::Text));
+                }
                 _ => columns.extend(scalars.as_column(node)),
             }
         }

@@ -48,7 +48,23 @@ impl SentTime {
         };
         let (name, ty) = (key.to_owned(), "timestamp".to_owned());
         let writer = Column::new(ColumnTable { name, ty, format, zone, ..ColumnTable::default() });
-        writer.ok()?.json_of(Value::Number(self.0.into()))
+        let (writer, time) = (writer.ok()?, Value::Number(self.0.into()));
+        let json = writer.json_of(time)?;
+        let text = serde_json::from_str(&json).unwrap_or_else(|_| json.clone());
+        (writer.reader.read(text.as_bytes()) == Some(time)).then_some(json)
+    }
+
+    /// The top-level key of a stream's time, if an event with its time at this other key would get that of its arrival.
+    #[must_use]
+    pub fn key_beside<'p>(plan: &'p StreamPlan, key: &str) -> Option<&'p str> {
+        let time = plan.columns().iter().find(|column| {
+            column.defaults_to_now() && Some(column.name()) == plan.columns().time()
+        })?;
+        let is_read = plan.columns().iter().any(|column| column.field.path() == [key]);
+        match time.field.path() {
+            [own] if !is_read => Some(own),
+            _ => None,
+        }
     }
 }
 
@@ -78,6 +94,15 @@ mod tests {
                 assert_eq!(time.json_for(&plan, "t").unwrap(), json, "{rest}");
             }
         }
+        let local = "type = 'timestamp'\nformat = '%Y-%m-%d %H:%M:%S'\nzone = 'Europe/Berlin'";
+        let plan = StreamPlan::parse(&format!("name = 's'\n[stream]\nid = 'i'\n{other}\n{local}"))
+            .unwrap();
+        // The clocks go back between these.
+        let json = |sent| SentTime::parse(sent).unwrap().json_for(&plan, "t");
+        assert_eq!(
+            (json("1792888200").as_deref(), json("1792891800")),
+            (Some(r#""2026-10-25 02:30:00""#), None)
+        );
         for wrong in ["", "soon", "1651240791123000", "2022-02-30T00:00:00Z"] {
             assert_eq!(SentTime::parse(wrong), None, "{wrong}");
         }

@@ -100,9 +100,17 @@ impl Event {
     /// The line that a stream gets.
     pub(super) fn json_for(&self, plan: &StreamPlan) -> Result<String, Flaw> {
         let Some(time) = self.time else { return Ok(self.json()) };
-        let json = time.json_for(plan, TIMESTAMP).and_then(|json| RawValue::from_string(json).ok());
         let mut fields = self.fields.clone();
-        fields.insert(TIMESTAMP.to_owned(), json.ok_or_else(no_time)?);
+        for key in std::iter::once(TIMESTAMP).chain(SentTime::key_beside(plan, TIMESTAMP)) {
+            let json = time.json_for(plan, key).and_then(|json| RawValue::from_string(json).ok());
+            let unsayable = || {
+                Flaw::at(
+                    TIMESTAMP,
+                    format!("the FORMAT of the stream's '{key}' can't hold this time exactly"),
+                )
+            };
+            fields.insert(key.to_owned(), json.ok_or_else(unsayable)?);
+        }
         Ok(Self { fields, time: None }.json())
     }
 }
