@@ -1,5 +1,6 @@
 //! Says why an expression can't be computed for a row.
 
+use cortado_types::Diagnostic;
 use cortado_types::batch::{ERROR, VALUE};
 use cortado_types::{SqlState, Type};
 
@@ -31,6 +32,18 @@ pub fn fault_text(code: SqlState) -> &'static str {
             "a function or a cast gets a value that it can't take; let 'where', 'case' or 'try_cast' leave such rows out"
         }
     }
+}
+
+/// An error whose sentence names all causes in the place of its [own one](fault_text). The states and the published rows of views
+/// hold it, and the rules fix their bytes.
+#[must_use]
+pub fn with_all_causes(mut error: Diagnostic) -> Diagnostic {
+    const ALL: &str = "it divides by zero, converts what can't be converted, or makes a value that is too large; let 'where', 'case', \
+                       'nullif' or 'try_cast' leave such rows out";
+    if let Some(start) = error.code.and_then(|code| error.message.strip_suffix(fault_text(code))) {
+        error.message = format!("{start}{ALL}");
+    }
+    error
 }
 
 impl Evaluation<'_> {

@@ -49,7 +49,7 @@ pub use compile::{Compiled, Compiler, Names};
 pub use dialect::Metered;
 pub use error::CompileError;
 pub use eval::Evaluation;
-pub use fault::fault_text;
+pub use fault::{fault_text, with_all_causes};
 pub use function::{Function, Unit};
 pub use generic::Parameters;
 pub use kernels::texts::quotes::name as identifier;

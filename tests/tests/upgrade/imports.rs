@@ -43,7 +43,9 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
     wait_for("the publisher to wait for the full disks", 30, || {
         let status = ask(cluster, STREAM, &["status"]);
         let slowed = status["publishers"][0]["slowed"].as_str().unwrap_or_default();
-        (slowed.contains("disk is full") || !publisher.is_running()).then_some(())
+        // The nodes also refuse the copy that they fetch, maybe before the publisher has learned what is there.
+        let has_begun = publisher.stderr().contains("events on disk");
+        (has_begun && slowed.contains("disk is full") || !publisher.is_running()).then_some(())
     });
     cluster.chaos(&["heal"]);
     let sent = publisher.wait().ok().json();

@@ -13,6 +13,7 @@ use cortado_exec::operators::filter::{failing, passing};
 use cortado_exec::operators::join::Prober;
 use cortado_exec::operators::project::{project, values};
 use cortado_exec::spill::Space;
+use cortado_expr::with_all_causes;
 use cortado_logical::Side;
 use cortado_types::rows_where;
 
@@ -145,7 +146,7 @@ impl<'v> Attempt<'v> {
                 Ok(None) => open.extend(self.narrow(does, chunk, before, &too_many_matches())),
                 Err(FinalError::Rows(why)) if self.computed <= COMPUTED_BYTES => {
                     // The reason is part of a fold's bytes, which the rules fix: it has no code.
-                    open.extend(self.narrow(does, chunk, before, &why.message))
+                    open.extend(self.narrow(does, chunk, before, &with_all_causes(why).message))
                 }
                 Err(error) => return Err(error),
             }

@@ -2,6 +2,7 @@
 
 use cortado_exec::chunk::{Vector, too_wide};
 use cortado_exec::error::FinalError;
+use cortado_expr::with_all_causes;
 use cortado_types::wire::DeltaError;
 use cortado_types::{PRINTED_BYTES, Type};
 use serde_json::json;
@@ -121,7 +122,8 @@ impl Writer<'_> {
         });
         let (chunks, groups) = match (finished, groups) {
             (Err(FinalError::Rows(why)), [(key, _)]) => {
-                return self.only_keys(key, &format!(",\"error\":{}", json!(why.to_string())));
+                let why = with_all_causes(why).to_string();
+                return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
             }
             (Err(FinalError::Rows(_)), _) => {
                 return groups.chunks(1).try_for_each(|group| self.rows(group));
