@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{NodeId, Rules, frame};
 
 /// The newest version of the protocol that this program speaks.
-pub const PROTOCOL_VERSION: u32 = 25;
+pub const PROTOCOL_VERSION: u32 = 26;
 /// The oldest version that this program speaks: the newest one of the release before it.
 pub const OLDEST_PROTOCOL: u32 = 24;
 /// The oldest version in which a node still serves a client: that of release 0.1.2, whose programs keep working.

@@ -25,7 +25,7 @@ pub struct Formats {
 
 impl Formats {
     /// The newest versions that this program knows.
-    pub const NEWEST: Self = Self { payloads: 5, state: 5, protocol: PROTOCOL_VERSION };
+    pub const NEWEST: Self = Self { payloads: 6, state: 6, protocol: PROTOCOL_VERSION };
 
     /// The versions of the folder of a node that speaks these protocols. Records travel between nodes, so
     /// new payloads always come with a new protocol.
