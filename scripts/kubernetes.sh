@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Checks deploy/kubernetes against a real control plane on loopback: a new cluster, and the upgrade from the files
-# of release 0.1.2. Pods are admitted and placed on made-up hosts. There is no kubelet, so no pod runs.
+# Checks deploy/kubernetes against a real control plane on loopback: a new cluster, and the upgrades from the files
+# of releases 0.3.0 and 0.1.2. Pods are admitted and placed on made-up hosts. There is no kubelet, so no pod runs.
 #
 #   scripts/kubernetes.sh
 #
-# Needs git, jq, openssl and python3. micromamba installs etcd and Kubernetes below target/, unless KUBERNETES_BIN
+# Needs git, jq, openssl, python3, and `cortado` in BIN (target/release). micromamba installs etcd and Kubernetes below target/, unless KUBERNETES_BIN
 # names a folder with etcd, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler.
 set -euo pipefail
 if [[ $# -gt 0 ]]; then
@@ -14,7 +14,9 @@ if [[ $# -gt 0 ]]; then
 fi
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-version=1.34.3 released=302e073
+version=1.34.3 previous=ed6a1c2 released=302e073
+programs=$(realpath -m "${BIN:-${CARGO_TARGET_DIR:-target}/release}")
+[[ -x $programs/cortado ]] || { echo "$programs lacks cortado: run cargo build --release, or set BIN" >&2 && exit 2; }
 tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/kubernetes-$version")
 bin=${KUBERNETES_BIN:-$tools/bin}
 if [[ -z ${KUBERNETES_BIN:-} && ! -x $bin/kube-apiserver ]]; then
@@ -129,6 +131,29 @@ check_pods() {
         'all(.spec.containers[0].env | from_entries | .CORTADO_HTTP_BIND == "0.0.0.0" and .CORTADO_NO_DRAIN == "true")'
 }
 
+remove_cluster() {
+    kubectl delete statefulsets,services,pdb,secrets --all >/dev/null
+    delete_pods --all
+    kubectl delete pvc --all --timeout 90s >/dev/null
+    # Released volumes are bound to no new claim.
+    kubectl delete pv --all --wait=false >/dev/null
+    kubectl get pv --output name | xargs "$bin/kubectl" --kubeconfig "$work/config" patch --type merge \
+        --patch '{"metadata":{"finalizers":null}}' >/dev/null
+    make_hosts_and_volumes
+}
+
+restart() { env -i HOME="$work" PATH="$programs:$bin:$PATH" KUBECONFIG="$work/config" "$new/restart.sh" "$work/c"; }
+secret() { kubectl get secret "$1" --output json | jq --raw-output --arg file "$2" '.data[$file] | @base64d'; }
+
+# Whether a client that trusts the cluster's authority accepts a node's certificate under the names of its pod and its service.
+is_certified() {
+    local name
+    for name in cortado.cortado.svc "$1-0.nodes.cortado.svc" localhost; do
+        secret "$1" node.pem | openssl verify -x509_strict -purpose sslserver -CAfile "$work/c/ca.pem" -verify_hostname "$name" || return
+    done
+    [[ $(secret "$1" node.key | openssl pkey -pubout) == "$(secret "$1" node.pem | openssl x509 -noout -pubkey)" ]]
+}
+
 start_control_plane
 make_hosts_and_volumes
 new=$work/new old=$work/deploy/kubernetes
@@ -140,11 +165,44 @@ echo 'A new cluster'
 apply --kustomize "$new"
 check_pods
 await 'the zones have 1, 2 and 2 pods' holds pods 'group_by(.spec.nodeName[:1]) | map(length) | sort == [1, 2, 2]'
-kubectl delete statefulsets,services,pdb --all >/dev/null
-delete_pods --all
-kubectl delete pvc --all --timeout 90s >/dev/null
+kubectl get nodes --output json | jq --raw-output '.items[].metadata.name' >"$work/hosts"
+kubectl get pods --output json | jq --raw-output '.items[1:][].spec.nodeName' >"$work/taken"
+mapfile -t others < <(grep -vxFf "$work/taken" "$work/hosts")
+kubectl cordon "${others[@]}" >/dev/null
+delete_pods node-1-0
+await 'a pod waits rather than share a host' holds pods 'any(.[].status.conditions[]?; .message // "" | contains("anti-affinity"))'
+kubectl uncordon "${others[@]}" >/dev/null
+remove_cluster
 
-echo 'The upgrade in docs/guides/upgrading.md'
+echo 'restart.sh, from the files of 0.3.0'
+mkdir "$work/previous"
+git archive "$previous" deploy/kubernetes | tar -x -C "$work/previous"
+"$programs/cortado" init --dir "$work/c" --data /data --hosts "$(echo node-{1..5}-0.nodes.cortado.svc | tr ' ' ,)" >/dev/null
+for n in {1..5}; do
+    kubectl create secret generic "node-$n" --from-file="$work/c/node-$n" >/dev/null
+done
+own=$({ echo 'slots = 8 # only in the secret' && secret node-2 node.toml; } | base64 --wrap 0)
+kubectl patch secret node-2 --patch "{\"data\":{\"node.toml\":\"$own\"}}" >/dev/null
+apply --kustomize "$work/previous/deploy/kubernetes"
+await_placement
+before=$(claims)
+sed -i 's/newTag: .*/newTag: next/' "$new/kustomization.yaml"
+restart >"$work/restart.log" 2>&1 &
+restarting=$!
+await 'all pods end together' holds pods 'map(.metadata.deletionTimestamp | values) | length == 5'
+delete_pods --all
+check_pods
+await 'the pods have the new image' holds pods 'all(.spec.containers[0].image == "cortado:next")'
+for n in {1..5}; do
+    await "node-$n has a certificate for its names" is_certified "node-$n"
+    kubectl patch pod "node-$n-0" --subresource status --patch '{"status":{"conditions":[{"type":"Ready","status":"True"}]}}' >/dev/null
+done
+wait "$restarting"
+await "the operator's setting is kept" grep -qx 'slots = 8 # only in the secret' <<<"$(secret node-2 node.toml)"
+await 'the claims and their volumes are the same' test "$(claims)" = "$before"
+remove_cluster
+
+echo 'From the files of 0.1.2'
 apply --kustomize "$old"
 await 'the old pods are placed' holds pods '[.[].spec.nodeName | values] | length == 5'
 before=$(claims)

@@ -1,6 +1,7 @@
 //! The two certificate authorities of a cluster: makes and loads them, and writes the files that
 //! nodes and clients need. `cortado init` and the local cluster use it.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt;
@@ -8,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Role;
-use cortado_transport::{Authority, Party, Profile, fingerprint};
+use cortado_transport::{Authority, Issued, Party, Profile, fingerprint, host_names};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use serde::{Deserialize, Serialize};
@@ -71,16 +72,15 @@ impl Authorities {
     }
 
     /// Writes a node's certificate and key and the certificates of both authorities into the node's
-    /// folder. Clients and peers check the node's name in it; host names and addresses are for
-    /// other programs.
+    /// folder. Clients and peers check the node's name in it; the host names and addresses in `names` are for
+    /// HTTP and PostgreSQL clients.
     pub(crate) fn write_node(
         &self,
         folder: &Path,
         node: NodeId,
-        names: &[String],
-        addresses: &[IpAddr],
+        names: &BTreeSet<String>,
     ) -> Result<(), Error> {
-        let issued = self.peers.issue_node(node, names, addresses).map_err(internal)?;
+        let issued = self.issue_node(node, names)?;
         let own = NodeFiles::default();
         for (name, text, secret) in [
             (own.peer_ca, self.peers.certificate_pem(), false),
@@ -91,6 +91,47 @@ impl Authorities {
             let file = folder.join(name);
             files::write(&file, text.as_bytes(), secret)
                 .map_err(|source| Error::io("write", &file, source))?;
+        }
+        Ok(())
+    }
+
+    fn issue_node(&self, node: NodeId, names: &BTreeSet<String>) -> Result<Issued, Error> {
+        let addresses: Vec<IpAddr> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        let hosts = names.iter().filter(|name| name.parse::<IpAddr>().is_err());
+        self.peers.issue_node(node, &Vec::from_iter(hosts.cloned()), &addresses).map_err(internal)
+    }
+
+    /// Whether the node in a folder trusts the authority for nodes.
+    pub(crate) fn is_trusted_in(&self, folder: &Path) -> bool {
+        let trusted = fs::read_to_string(folder.join(NodeFiles::default().peer_ca));
+        trusted.is_ok_and(|trusted| trusted.contains(self.peers.certificate_pem().trim()))
+    }
+
+    /// Replaces the certificate and key of the node in `folder`. If `original` is another folder with the same
+    /// certificate, that one gets them, too: an admin revokes a node by the file there.
+    pub(crate) fn reissue(
+        &self,
+        folder: &Path,
+        original: &Path,
+        node: NodeId,
+        names: &BTreeSet<String>,
+    ) -> Result<(), Error> {
+        let (own, issued) = (NodeFiles::default(), self.issue_node(node, names)?);
+        let old = own.fingerprint_in(folder)?;
+        for place in [folder, original] {
+            if own.fingerprint_in(place).is_ok_and(|found| found == old) {
+                // The certificate comes last: after a crash in between, it still lacks a name, and is issued again.
+                for (name, text) in
+                    [(&own.key, &issued.key_pem), (&own.cert, &issued.certificate_pem)]
+                {
+                    let file = place.join(name);
+                    // The admin may have kept no copy of the key.
+                    if place == folder || file.exists() {
+                        files::replace(&file, text.as_bytes())
+                            .map_err(|source| Error::io("write", &file, source))?;
+                    }
+                }
+            }
         }
         Ok(())
     }
@@ -144,14 +185,22 @@ impl NodeFiles {
     pub(crate) fn fingerprint_in(&self, folder: &Path) -> Result<u64, Error> {
         fingerprint_of(&folder.join(&self.cert))
     }
+
+    /// The host names and addresses in its certificate.
+    pub(crate) fn names_in(&self, folder: &Path) -> Result<BTreeSet<String>, Error> {
+        Ok(host_names(&certificate_in(&folder.join(&self.cert))?))
+    }
 }
 
 /// The fingerprint of the certificate in a file.
 pub(crate) fn fingerprint_of(file: &Path) -> Result<u64, Error> {
+    Ok(fingerprint(&certificate_in(file)?))
+}
+
+fn certificate_in(file: &Path) -> Result<CertificateDer<'static>, Error> {
     let pem = fs::read(file).map_err(|source| Error::io("read", file, source))?;
-    let certificate = CertificateDer::from_pem_slice(&pem)
-        .map_err(|_| Error::BadInput(format!("{} holds no certificate (PEM)", file.display())))?;
-    Ok(fingerprint(&certificate))
+    CertificateDer::from_pem_slice(&pem)
+        .map_err(|_| Error::BadInput(format!("{} holds no certificate (PEM)", file.display())))
 }
 
 impl Default for NodeFiles {

@@ -93,6 +93,10 @@ fn run(arguments: Arguments) -> Result<(), Error> {
         Command::Init(InitArguments { more: Some(InitCommand::Node(node)), .. }) => {
             init_command::node(node, &arguments.global, output)
         }
+        Command::Init(InitArguments { more: Some(InitCommand::Renew(renew)), .. }) => {
+            let dir = init_command::cluster_folder(renew.dir, &arguments.global)?;
+            init_command::renew(&dir, &renew.folders, &renew.http_hosts, output)
+        }
         Command::Init(init @ InitArguments { more: None, .. }) => init_command::run(init, output),
         #[cfg(not(target_os = "linux"))]
         Command::Local(_) => Err(Error::BadInput(

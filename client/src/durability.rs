@@ -22,20 +22,15 @@ impl Durability {
         Self { nodes, replicas, min_copies: min_copies.clamp(1, replicas) }
     }
 
-    /// The failures that it survives, as a sentence.
+    /// What a local cluster with these copies promises, as a sentence. Its copies protect against no lost disk.
     #[must_use]
     pub fn sentence(&self) -> String {
-        let nodes = if self.nodes == 1 { "1 node".into() } else { format!("{} nodes", self.nodes) };
-        let (copies, replicas) = (self.min_copies, self.replicas);
-        match copies - 1 {
-            0 if self.nodes == 1 => format!("{nodes}: nothing survives the loss of its disk"),
-            0 => format!(
-                "{nodes}: acknowledged by fsync on 1 of {replicas}; the loss of one disk may lose data"
-            ),
-            lost => format!(
-                "{nodes}: acknowledged by fsync on {copies} of {replicas}; the loss of any {lost} \
-                 {} loses nothing",
-                if lost == 1 { "disk" } else { "disks" }
+        let Self { nodes, replicas, min_copies } = *self;
+        match nodes {
+            1 => "1 node: nothing survives the loss of its disk".to_owned(),
+            _ => format!(
+                "{nodes} nodes: acknowledged by fsync on {min_copies} of {replicas}; they share this machine, so nothing \
+                 survives the loss of its disk"
             ),
         }
     }

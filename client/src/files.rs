@@ -1,8 +1,8 @@
 //! Writes files so that no reader sees an incomplete one.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use crate::Error;
@@ -28,6 +28,45 @@ pub(crate) fn write(path: &Path, bytes: &[u8], secret: bool) -> io::Result<()> {
         let _ = fs::remove_file(&temporary);
     }
     written
+}
+
+/// Gives a file another content, at once and durably. Its owner, group and mode stay, and so does a link to it.
+///
+/// # Errors
+/// The error of the system; then the file is unchanged.
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let path = fs::canonicalize(path)?;
+    let (old, temporary) = (fs::metadata(&path)?, temporary(&path));
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
+    let mut fill = || {
+        file.write_all(bytes)?;
+        // Before the file changes its owner: only the owner may change the mode.
+        file.set_permissions(old.permissions())?;
+        let new = file.metadata()?;
+        if (new.uid(), new.gid()) != (old.uid(), old.gid()) {
+            fchown(&file, Some(old.uid()), Some(old.gid()))?;
+        }
+        file.sync_all()?;
+        fs::rename(&temporary, &path)
+    };
+    fill().inspect_err(|_| drop(fs::remove_file(&temporary)))
+}
+
+/// Makes a folder unless it exists, and shuts all other users out of it.
+///
+/// # Errors
+/// [`Error::Io`] if it can't be made. A folder of another user keeps its mode.
+pub(crate) fn private_folder(path: &Path) -> Result<(), Error> {
+    let made = fs::create_dir_all(path).and_then(|()| set_folder_mode(path, 0o700));
+    made.map_err(|source| Error::io("create", path, source))
+}
+
+/// Sets the mode of a folder, unless it is another user's, such as one that is mounted into a container.
+pub(crate) fn set_folder_mode(path: &Path, mode: u32) -> io::Result<()> {
+    match fs::set_permissions(path, Permissions::from_mode(mode)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        set => set,
+    }
 }
 
 /// Checks that a file can be written in a folder, or that the folder can be made. Leaves no file

@@ -7,6 +7,8 @@ mod folder;
 mod grow;
 mod host;
 mod owner;
+mod renew;
+pub(crate) mod settings;
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
@@ -19,11 +21,12 @@ use serde::Serialize;
 
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::durability::Durability;
-use crate::{Error, Timing};
+use crate::{Error, Timing, files};
 pub use folder::CLIENT_PORT;
 use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
 pub use grow::{NewNode, add_node};
-use host::{Host, check_different};
+use host::{Host, check_different, check_names};
+pub use renew::{Renewed, renew};
 
 /// The options.
 #[derive(Clone, Debug)]
@@ -34,9 +37,11 @@ pub struct Options {
     pub hosts: Vec<String>,
     /// Addresses at which clients reach the nodes, in the same order, if they are not the hosts.
     pub published: Vec<SocketAddr>,
-    /// Addresses at which browsers reach the nodes, in the same order. With them, the nodes answer everyone
-    /// who reaches their HTTP port; without, only programs on their own machines.
+    /// Addresses at which browsers reach the nodes, in the same order. With them, the nodes listen for HTTP on all
+    /// addresses, with TLS; without, only on loopback.
     pub published_http: Vec<SocketAddr>,
+    /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's.
+    pub http_hosts: Vec<String>,
     /// The nodes' data folder, on their hosts.
     pub data: PathBuf,
     /// Copies of each batch.
@@ -49,7 +54,7 @@ pub struct Options {
     pub reviver: String,
     /// Whether clients may disturb the nodes (`cortado chaos`).
     pub allow_chaos: bool,
-    /// Whether an existing cluster is kept. It gets the nodes that it lacks, and the ports of `published_http`.
+    /// Whether an existing cluster is kept. It is [renewed](renew), and gets the nodes that it lacks and the ports of `published_http`.
     pub once: bool,
     /// Group of the nodes, if they do not run as the owner of the folder: in containers. The folder `client` then
     /// gets a copy of the profile, for clients in containers.
@@ -81,8 +86,8 @@ struct NodeConfig<'a> {
     http_port: u16,
     #[serde(skip_serializing_if = "Option::is_none")]
     http_bind: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    http_readers: Option<&'static str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    http_hosts: Vec<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     http_advertise: Option<SocketAddr>,
     join: &'a [String],
@@ -111,7 +116,11 @@ pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
         return Ok(Made { nodes, before: true });
     }
     check_empty(dir)?;
-    fs::create_dir_all(dir).map_err(|source| Error::io("create", dir, source))?;
+    match options.node_group {
+        // The nodes' group must get through to their folders.
+        Some(_) => fs::create_dir_all(dir).map_err(|source| Error::io("create", dir, source))?,
+        None => files::private_folder(dir)?,
+    }
     let authorities = Authorities::make(&dir.join(Authorities::FOLDER), &options.cluster)?;
 
     let join: Vec<_> = hosts.iter().map(|host| host.with_port(GOSSIP_PORT)).collect();
@@ -135,7 +144,7 @@ fn node_name(number: usize) -> NodeId {
     format!("node-{number}").parse().expect("a valid node name")
 }
 
-/// Keeps the cluster in `dir`, and adds the nodes that its profile does not list yet.
+/// Keeps the cluster in `dir`, renews it, and adds the nodes that its profile does not list yet.
 fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
     let found = Profile::load(dir).map_err(internal)?;
     if found.cluster != options.cluster {
@@ -146,6 +155,7 @@ fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
             options.cluster,
         )));
     }
+    renew(dir, &[], &options.http_hosts)?;
     for (at, (&name, host)) in nodes.iter().zip(&options.hosts).enumerate() {
         let folder = dir.join(name.as_str());
         let published_http = options.published_http.get(at).copied();
@@ -195,6 +205,7 @@ fn check(options: &Options) -> Result<(), Error> {
             "{given} published addresses for {nodes} nodes: one for each, or none"
         ));
     }
+    check_names(&options.http_hosts)?;
     if options.min_copies == 0 || options.min_copies > options.replicas {
         let Options { replicas, min_copies, .. } = options;
         return bad(format!("{min_copies} of {replicas} copies: expected 1 to {replicas}"));
@@ -211,6 +222,7 @@ fn config(
 ) -> String {
     let nodes = u16::try_from(join.len()).unwrap_or(u16::MAX);
     let copies = Durability::of(nodes, options.replicas, options.min_copies);
+    let own = host.name().filter(|name| *name != node.as_str());
     let config = NodeConfig {
         cluster: &options.cluster,
         node,
@@ -222,7 +234,7 @@ fn config(
         client_port: CLIENT_PORT,
         http_port: HTTP_PORT,
         http_bind: published_http.map(|_| bind),
-        http_readers: published_http.map(|_| "everyone"),
+        http_hosts: own.into_iter().chain(options.http_hosts.iter().map(String::as_str)).collect(),
         http_advertise: published_http,
         join,
         expected_nodes: join.len(),
@@ -266,6 +278,7 @@ mod tests {
                 .collect(),
             published: Vec::new(),
             published_http: Vec::new(),
+            http_hosts: Vec::new(),
             data: "/data".into(),
             replicas: 3,
             min_copies: 2,
@@ -439,6 +452,40 @@ mod tests {
         refused(&dir, new_node("b", "b"), &out, "--like");
         assert!(!out.exists());
         assert_eq!(Profile::load(&dir).unwrap().addresses.len(), 1);
+    }
+
+    #[test]
+    fn each_node_has_the_name_of_its_own_host_in_its_certificate() {
+        let root = tempfile::tempdir().unwrap();
+        let (dir, out) = (root.path().join("c"), root.path().join("new"));
+        init(&dir, &Options { http_hosts: vec!["all.test".into()], ..options(2) }).unwrap();
+        let like = Some(dir.join("node-2").join(CONFIG));
+        add_node(&dir, &NewNode { like, ..new_node("east", "east.test") }, &out).unwrap();
+        let names = |folder: &Path| {
+            Vec::from_iter(NodeFiles::default().names_in(folder).unwrap()).join(" ")
+        };
+        assert_eq!(names(&dir.join("node-1")), "10.0.0.1 127.0.0.1 all.test localhost node-1");
+        assert_eq!(names(&dir.join("node-2")), "127.0.0.1 all.test host-2 localhost node-2");
+        assert_eq!(names(&out), "127.0.0.1 all.test east east.test localhost");
+    }
+
+    #[test]
+    fn a_certificate_is_renewed_once_and_only_for_a_node_that_its_authority_admits() {
+        let root = tempfile::tempdir().unwrap();
+        let [dir, other] = ["c", "d"].map(|name| root.path().join(name));
+        for dir in [&dir, &other] {
+            init(dir, &options(3)).unwrap();
+        }
+        let revoked = NodeFiles::default().fingerprint_in(&dir.join("node-2")).unwrap();
+        fs::write(dir.join("revoked"), format!("{revoked:016x}\n")).unwrap();
+        fs::copy(other.join("ca.pem"), dir.join("node-3/peer-ca.pem")).unwrap();
+        let renewed = || {
+            let nodes = renew(&dir, &[], &["new.test".into()]).unwrap().into_iter();
+            Vec::from_iter(nodes.map(|node| (node.certificate, node.lacking == ["new.test"])))
+        };
+        assert_eq!(renewed(), [(true, false), (false, true), (false, true)]);
+        assert_eq!(renewed(), [(false, false), (false, true), (false, true)]);
+        assert_eq!(renew(&dir, &[], &["a b".into()]).unwrap_err().exit_code(), 2);
     }
 
     #[test]

@@ -4,14 +4,16 @@
 //! A cluster is a folder: `cluster.toml` (the options), `authority/` (both certificate
 //! authorities), `node-K/` (configuration, certificate, data, log and process id of each node) and,
 //! at the top, the profile that clients use (`--cluster DIR`). Nodes continue to run after the
-//! command that started them has ended.
+//! command that started them has ended. Only the owner can enter the folder.
 
 mod down;
 mod folder;
 mod grow;
 mod logs;
 mod nodes;
+mod page;
 mod ports;
+mod restart;
 mod up;
 
 pub use crate::durability::Durability;
@@ -20,5 +22,7 @@ pub use down::{Ended, down, stop};
 pub use folder::Folder;
 pub(crate) use grow::CLIENT_NAME;
 pub use nodes::NodeFolder;
+pub(crate) use page::page_token;
 pub use ports::PortClaim;
+pub use restart::restart;
 pub use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};

@@ -1,6 +1,6 @@
 # A cluster of five nodes: kubectl apply --kustomize deploy/kubernetes
 #
-# It needs the secrets node-1 to node-5, and Kubernetes 1.31 or later; see docs/guides/deploying.md.
+# It needs the secrets node-1 to node-5, five hosts, and Kubernetes 1.31 or later; see docs/guides/deploying.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: cortado

@@ -6,7 +6,7 @@ metadata:
 spec:
   serviceName: nodes
   replicas: 1
-  # Otherwise a change of this file would restart all nodes at once. Delete one pod at a time instead.
+  # A change of this file restarts nothing. restart.sh restarts all nodes together; or delete one pod at a time.
   updateStrategy:
     type: OnDelete
   selector:
@@ -27,16 +27,14 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: cortado
-      # Two nodes on one host are lost together. A second spread constraint would ignore hosts without a zone.
+      # Two nodes on one host are lost together, so a pod waits for a host of its own. Remove this only for a trial.
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/name: cortado
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: cortado
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -67,8 +65,10 @@ spec:
             # A pod returns with its volume, so its data need not move.
             - name: CORTADO_NO_DRAIN
               value: 'true'
+            # So HTTP and the PostgreSQL port have TLS, with the certificate in the node's secret.
             - name: CORTADO_HTTP_BIND
               value: 0.0.0.0
+            # restart.sh puts these names into the certificates.
             - name: CORTADO_HTTP_HOSTS
               value: cortado,cortado.cortado,cortado.cortado.svc,cortado.cortado.svc.cluster.local,$(POD_NAME).nodes.cortado.svc
             - name: CORTADO_PG_PORT

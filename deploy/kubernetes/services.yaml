@@ -18,7 +18,7 @@ spec:
       port: 7401
 ---
 # The address cortado.cortado.svc:7402 for clients inside of Kubernetes: any ready node returns the
-# addresses of all nodes. HTTP is at port 7403, and the PostgreSQL port at 5432.
+# addresses of all nodes. HTTPS is at port 7403, and the PostgreSQL port at 5432.
 apiVersion: v1
 kind: Service
 metadata:
@@ -34,6 +34,7 @@ spec:
       port: 7402
     - name: http
       protocol: TCP
+      appProtocol: https
       port: 7403
     - name: postgres
       protocol: TCP

@@ -53,6 +53,9 @@ pub struct Flags {
     /// Host names that HTTP requests may use besides those in the file, separated by commas.
     #[arg(long, env = "CORTADO_HTTP_HOSTS", value_name = "NAMES", value_delimiter = ',')]
     pub http_hosts: Vec<String>,
+    /// Serve HTTP and PostgreSQL clients without TLS, also beyond this host.
+    #[arg(long, env = "CORTADO_HTTP_PLAIN_TEXT")]
+    pub http_plain_text: bool,
     /// TCP port for PostgreSQL clients.
     #[arg(long, env = "CORTADO_PG_PORT", value_name = "PORT")]
     pub pg_port: Option<u16>,
@@ -161,7 +164,11 @@ pub struct Settings {
     /// A statement over HTTP that takes so many milliseconds is logged; 0 logs none.
     #[serde(default = "large::<1_000>")]
     pub slow_statement_ms: u64,
-    /// Certificate and chain for HTTP (PEM); with it everything goes through TLS.
+    /// Whether HTTP and the PostgreSQL port do without TLS also beyond this host, unless there is an `http_cert`.
+    #[serde(default)]
+    pub http_plain_text: bool,
+    /// Certificate and chain for HTTP (PEM); with it everything goes through TLS. Beyond this host, the default is
+    /// the node's own certificate.
     pub http_cert: Option<PathBuf>,
     /// Its key.
     pub http_key: Option<PathBuf>,
@@ -328,6 +335,7 @@ impl Settings {
         settings
             .http_hosts
             .extend(flags.http_hosts.iter().filter(|name| !name.is_empty()).cloned());
+        settings.http_plain_text |= flags.http_plain_text;
         settings.pg_port = flags.pg_port.or(settings.pg_port);
         settings.pg_advertise = flags.pg_advertise.or(settings.pg_advertise);
         settings.allow_chaos |= flags.allow_chaos;
@@ -491,10 +499,19 @@ impl Settings {
         self.pg_advertise.or_else(|| Some(SocketAddr::new(self.http_addr(port)?.ip(), port)))
     }
 
-    /// The files of the certificate for HTTP, and of its key.
+    /// The files of the certificate for HTTP and the PostgreSQL port, and of its key; `None` for plain text.
     #[must_use]
     pub fn http_certificate(&self) -> Option<(&Path, &Path)> {
-        Some((self.http_cert.as_deref()?, self.http_key.as_deref()?))
+        let own = || self.shows_own_certificate().then_some((&*self.tls.cert, &*self.tls.key));
+        self.http_cert.as_deref().zip(self.http_key.as_deref()).or_else(own)
+    }
+
+    /// Whether HTTP and PostgreSQL clients get the node's own certificate, since they may be on other hosts.
+    #[must_use]
+    pub fn shows_own_certificate(&self) -> bool {
+        let has_port = self.http_port.or(self.pg_port).is_some();
+        let is_open = has_port && !self.http_bind.to_canonical().is_loopback();
+        is_open && self.http_cert.is_none() && !self.http_plain_text
     }
 
     /// The versions of the protocol that this node speaks.
@@ -563,6 +580,28 @@ mod tests {
         assert!(with("--zone=a b").unwrap_err().to_string().contains("CORTADO_ZONE"));
         assert!(with("--http-bind=0.0.0.0").unwrap().http_bind.is_unspecified());
         assert_eq!(with("--http-hosts=y,z").unwrap().http_hosts, ["x", "y", "z"]);
+    }
+
+    #[test]
+    fn beyond_its_host_a_node_has_tls_unless_told_otherwise() {
+        let own = "http_cert = 'web'\nhttp_key = 'k'";
+        for port in ["http_port", "pg_port"] {
+            for (bind, more, shown) in [
+                ("127.0.0.1", "", None),
+                ("::1", "", None),
+                ("0.0.0.0", "", Some("c")),
+                ("::", "", Some("c")),
+                ("10.0.0.1", "", Some("c")),
+                ("10.0.0.1", "http_plain_text = true", None),
+                ("10.0.0.1", own, Some("web")),
+                ("10.0.0.1", &*format!("http_plain_text = true\n{own}"), Some("web")),
+            ] {
+                let settings =
+                    load(&format!("{port} = 4\nhttp_bind = '{bind}'\n{more}\n{GOOD}")).unwrap();
+                let chain = settings.http_certificate().map(|(chain, _)| chain);
+                assert_eq!(chain, shown.map(Path::new), "{port} at {bind} with {more}");
+            }
+        }
     }
 
     #[test]

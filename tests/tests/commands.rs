@@ -1,6 +1,8 @@
 //! The commands of a cluster: starting and stopping a local one, tables for people, JSON for
 //! programs.
 
+mod local;
+
 use std::io::Read;
 use std::process::{Command, Stdio};
 

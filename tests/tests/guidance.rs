@@ -34,7 +34,7 @@ fn local_up_ends_with_a_page_and_a_line_for_psql_that_work() {
     let address = |port: &str| cluster.cortado(&["nodes", "--address", port]).run().ok().stdout;
     let http = cluster.http("node-1");
     assert_eq!(
-        (page, address("http")),
+        (page.split_once("#token=cortado_").unwrap().0, address("http")),
         (&*format!("page: http://{}/", http.addr()), format!("{}\n", http.addr()))
     );
     assert_eq!(http.get("/").status, 200);

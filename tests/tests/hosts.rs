@@ -1,5 +1,8 @@
 //! Clusters of several hosts, as `cortado init` makes them.
 
+mod systemd;
+mod tls;
+
 use std::net::UdpSocket;
 use std::path::Path;
 use std::process::{Child, Command};

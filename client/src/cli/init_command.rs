@@ -7,12 +7,12 @@ use serde_json::json;
 use super::args::{GlobalArguments, InitArguments, NewNodeArguments};
 use super::output::{self, Output};
 use crate::Error;
-use crate::init::{Made, NewNode, Options, add_node, init};
+use crate::init::{Made, NewNode, Options, Renewed, add_node, init};
 
 pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error> {
     let Some(dir) = arguments.dir else { return Ok(()) };
     let InitArguments { name: cluster, nodes, mut hosts, data, .. } = arguments;
-    let InitArguments { published, published_http, .. } = arguments;
+    let InitArguments { published, published_http, http_hosts, .. } = arguments;
     let InitArguments { replicas, min_copies, timing, reviver, allow_chaos, .. } = arguments;
     let InitArguments { once, node_group, seen_as, .. } = arguments;
     if hosts.is_empty() {
@@ -23,6 +23,7 @@ pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error>
         hosts,
         published,
         published_http,
+        http_hosts,
         data,
         replicas,
         min_copies,
@@ -38,9 +39,10 @@ pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error>
         Some(profile) => next_steps(&made, profile),
         None => format!(
             "{} nodes in {}: copy each node-N to its host and start `cortado-node --config \
-             node.toml` there;\nkeep authority/ away from them",
+             node.toml` there;\nkeep authority/ away from them;\n{}",
             made.nodes.len(),
-            dir.display()
+            dir.display(),
+            whom_to_trust(&dir)
         ),
     })
 }
@@ -63,6 +65,60 @@ pub(super) fn node(
             seeds.join(", ")
         )
     })
+}
+
+/// `cortado init renew`.
+pub(super) fn renew(
+    dir: &Path,
+    folders: &[PathBuf],
+    http_hosts: &[String],
+    output: Output,
+) -> Result<(), Error> {
+    let renewed = crate::init::renew(dir, folders, http_hosts)?;
+    if renewed.is_empty() {
+        return Err(Error::BadInput(format!(
+            "{} holds no node's folder: fetch those of the hosts, and name them",
+            dir.display()
+        )));
+    }
+    tell_of_certificates(dir, &renewed);
+    output.show(&json!({ "nodes": renewed }), |_| {
+        let line = |node: &Renewed| {
+            let files = match (node.settings, node.certificate) {
+                (false, false) => "nothing to renew",
+                (true, false) => "renewed node.toml",
+                (false, true) => "renewed node.pem and node.key",
+                (true, true) => "renewed node.toml, node.pem and node.key",
+            };
+            format!("{}: {files}", node.node)
+        };
+        Vec::from_iter(renewed.iter().map(line)).join("\n")
+    })
+}
+
+/// Says what the clients of renewed nodes need for TLS.
+pub(super) fn tell_of_certificates(dir: &Path, renewed: &[Renewed]) {
+    for node in renewed.iter().filter(|node| !node.lacking.is_empty()) {
+        output::warn(&format!(
+            "the certificate of {} lacks {}, so clients that check the name refuse it. It stays, because it is \
+             revoked, or {} does not hold its authority",
+            node.node,
+            node.lacking.join(", "),
+            dir.display()
+        ));
+    }
+    if renewed.iter().any(|node| node.shows_certificate) {
+        output::note(&whom_to_trust(dir));
+    }
+}
+
+fn whom_to_trust(dir: &Path) -> String {
+    let authority = output::quoted(&dir.join("ca.pem"));
+    format!(
+        "a node that listens beyond its host has TLS on its HTTP and PostgreSQL ports, and clients trust {authority}:\n  \
+         curl --cacert {authority} https://…\n  \
+         PGSSLMODE=verify-full PGSSLROOTCERT={authority} psql …"
+    )
 }
 
 /// The folder with the cluster's authority: that of `--dir`, or else that of `--cluster`.

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::args::{LocalCommand, NodeArguments, Reviver};
 use super::cluster_commands::members_table;
+use super::init_command::tell_of_certificates;
 use super::output::{self, Output};
 use crate::local::{self, Folder, NodeFolder, Options, UpReport};
 use crate::{Cluster, Error};
@@ -37,6 +38,11 @@ pub(super) async fn run(
         }
         LocalCommand::Add { dir, count } => {
             show_up(&local::add(&dir.or(profile)?, count).await?, output).await
+        }
+        LocalCommand::Restart { dir } => {
+            let (report, renewed) = local::restart(&dir.or(profile)?).await?;
+            tell_of_certificates(&report.folder, &renewed);
+            show_up(&report, output).await
         }
         LocalCommand::Down { dir, wipe } => {
             let ended = local::down(&dir.or(profile)?, wipe)?;
@@ -107,20 +113,30 @@ async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
         format!("{}\n\n{}", members_table(&report.view, None), report.durability.sentence())
     })?;
     if !output.json {
-        tell_ways_in(report)?;
+        tell_ways_in(report).await?;
     }
     Ok(())
 }
 
 /// Says how the client, a browser and psql reach the cluster. Standard output stays a table and a sentence.
-fn tell_ways_in(report: &UpReport) -> Result<(), Error> {
+async fn tell_ways_in(report: &UpReport) -> Result<(), Error> {
     let dir = output::quoted(&report.folder);
     output::note(&format!("use it with `--cluster {dir}` or `export CORTADO_CLUSTER={dir}`"));
     let mut nodes = Folder::open(&report.folder)?.nodes()?;
     nodes.retain(|node| node.process().is_some());
     if let Some((node, address)) = nodes.iter().find_map(|node| Some((node, node.http_addr()?))) {
         let scheme = if node.has_https() { "https" } else { "http" };
-        output::note(&format!("page: {scheme}://{address}/"));
+        // A browser sends the fragment to no server.
+        let fragment = match local::page_token(&report.folder).await {
+            Ok(token) => format!("#token={token}"),
+            Err(error) => {
+                output::warn(&format!(
+                    "the page has no token; `cortado local up` tries again: {error}"
+                ));
+                String::new()
+            }
+        };
+        output::note(&format!("page: {scheme}://{address}/{fragment}"));
     }
     if let Some(address) = nodes.iter().find_map(NodeFolder::pg_addr) {
         // With the name of the profile's certificate, psql owns what `cortado sql` makes.

@@ -1,12 +1,13 @@
 //! What the folders of all nodes have in common.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cortado_protocol::NodeId;
 
-use crate::Error;
-use crate::authorities::Authorities;
+use super::settings::{Settings, marked};
+use crate::authorities::{Authorities, internal};
+use crate::{Error, files};
 
 /// The name of a node's configuration in its folder.
 pub(super) const CONFIG: &str = "node.toml";
@@ -19,17 +20,33 @@ pub const CLIENT_PORT: u16 = 7402;
 /// The TCP port of HTTP.
 pub(super) const HTTP_PORT: u16 = 7403;
 
-/// Makes a node's folder, with a new certificate and this configuration.
+/// Makes a node's folder, with this configuration and a new certificate for the names in it.
 pub(super) fn write_node(
     folder: &Path,
     node: NodeId,
     authorities: &Authorities,
     config: &str,
 ) -> Result<(), Error> {
-    fs::create_dir_all(folder).map_err(|source| Error::io("create", folder, source))?;
-    authorities.write_node(folder, node, &[], &[])?;
+    let settings = Settings::parse(marked(config)).map_err(internal)?;
+    files::private_folder(folder)?;
+    authorities.write_node(folder, node, &settings.names())?;
     let file = folder.join(CONFIG);
-    fs::write(&file, config).map_err(|source| Error::io("write", &file, source))
+    fs::write(&file, settings.text()).map_err(|source| Error::io("write", &file, source))
+}
+
+/// The folders in `dir` that have a node's configuration, ordered by name.
+pub(super) fn node_folders(dir: &Path) -> Result<Vec<PathBuf>, Error> {
+    let entries = fs::read_dir(dir).map_err(|source| Error::io("read", dir, source))?;
+    let folders = entries.flatten().map(|entry| entry.path());
+    let mut folders: Vec<_> = folders.filter(|folder| folder.join(CONFIG).is_file()).collect();
+    folders.sort();
+    Ok(folders)
+}
+
+/// Reads a node's configuration.
+pub(super) fn read_settings(file: &Path) -> Result<Settings, Error> {
+    let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
+    Settings::parse(text).map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))
 }
 
 /// Hidden files do not count, nor do empty folders such as an engine makes for a mount.

@@ -4,7 +4,6 @@
 //! are that node's seeds, the cluster's first nodes, and it expects one member more than it has seeds. So new nodes
 //! meet each other only through the cluster, and can't start one of their own.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -12,8 +11,9 @@ use cortado_protocol::NodeId;
 use cortado_transport::Profile;
 use toml::{Table, Value};
 
-use super::folder::{CLIENT_PORT, CONFIG, check_empty, write_node};
+use super::folder::{CLIENT_PORT, CONFIG, check_empty, node_folders, read_settings, write_node};
 use super::host::{Host, check_different};
+use super::settings::Settings;
 use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
 
@@ -57,7 +57,7 @@ pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, E
         }
     };
     let seeds = like.seeds(&profile.cluster)?;
-    let settings = like.for_node(node, &host, seeds.len())?;
+    let settings = like.for_node(node, &host, &seeds, &profile)?;
 
     check_empty(out)?;
     write_node(out, node.name, &authorities, &settings.to_string())?;
@@ -82,11 +82,7 @@ fn list_node(mut profile: Profile, node: &NewNode, own: String) -> Result<(), Er
 
 /// The configurations in the folders of `dir`, ordered by name.
 fn configurations(dir: &Path) -> Result<Vec<Configuration>, Error> {
-    let entries = fs::read_dir(dir).map_err(|source| Error::io("read", dir, source))?;
-    let files = entries.flatten().map(|entry| entry.path().join(CONFIG));
-    let mut files: Vec<_> = files.filter(|file| file.is_file()).collect();
-    files.sort();
-    files.iter().map(|file| Configuration::read(file)).collect()
+    node_folders(dir)?.iter().map(|folder| Configuration::read(&folder.join(CONFIG))).collect()
 }
 
 fn check_unused(others: &[Configuration], name: NodeId, host: &Host) -> Result<(), Error> {
@@ -112,18 +108,18 @@ fn check_unused(others: &[Configuration], name: NodeId, host: &Host) -> Result<(
 /// The configuration of an existing node.
 struct Configuration {
     file: PathBuf,
-    settings: Table,
+    settings: Settings,
 }
 
 impl Configuration {
     fn read(file: &Path) -> Result<Self, Error> {
-        let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
-        let malformed = |error| Error::BadInput(format!("{}: {error}", file.display()));
-        Ok(Self { file: file.to_owned(), settings: text.parse().map_err(malformed)? })
+        let mut settings = read_settings(file)?;
+        settings.renew();
+        Ok(Self { file: file.to_owned(), settings })
     }
 
     fn text(&self, key: &str) -> Option<&str> {
-        self.settings.get(key)?.as_str()
+        self.settings.string(key)
     }
 
     fn refuse(&self, why: &str) -> Error {
@@ -136,8 +132,7 @@ impl Configuration {
                 self.refuse(&format!("is not of the cluster {cluster}: name another with --like"))
             );
         }
-        let listed = self.settings.get("join").and_then(Value::as_array).into_iter().flatten();
-        let seeds: Vec<_> = listed.filter_map(Value::as_str).map(str::to_owned).collect();
+        let seeds = self.settings.list("join");
         if seeds.is_empty() {
             return Err(
                 self.refuse("has no `join`: add the gossip addresses of the cluster's nodes")
@@ -147,7 +142,13 @@ impl Configuration {
     }
 
     /// These settings, with those that differ between nodes replaced.
-    fn for_node(&self, node: &NewNode, host: &Host, seeds: usize) -> Result<Table, Error> {
+    fn for_node(
+        &self,
+        node: &NewNode,
+        host: &Host,
+        seeds: &[String],
+        profile: &Profile,
+    ) -> Result<Table, Error> {
         let bind = match self.text("bind") {
             Some(any @ "::") => any,
             None | Some("127.0.0.1") => {
@@ -163,7 +164,7 @@ impl Configuration {
             Some(own) if own.contains(':') => "::",
             Some(_) => "0.0.0.0",
         };
-        let mut settings = self.settings.clone();
+        let mut settings = self.settings.table().clone();
         let mut set = |key: &str, value: Option<Value>| match value {
             Some(value) => settings.insert(key.to_owned(), value),
             None => settings.remove(key),
@@ -172,9 +173,22 @@ impl Configuration {
         set("bind", Some(bind.into()));
         set("advertise", host.address().map(|address| address.to_string().into()));
         // One seed may be a name of several nodes.
-        let copied = self.settings.get("expected_nodes").and_then(Value::as_integer);
-        set("expected_nodes", i64::try_from(seeds + 1).ok().max(copied).map(Value::from));
+        let copied = self.settings.table().get("expected_nodes").and_then(Value::as_integer);
+        set("expected_nodes", i64::try_from(seeds.len() + 1).ok().max(copied).map(Value::from));
         set("http_advertise", node.published_http.map(|address| address.to_string().into()));
+        // The name of the other node's host is not one of this node.
+        let is_of_other = |name: &String| {
+            let mut hosts =
+                seeds.iter().chain(&profile.addresses).filter_map(|at| at.rsplit_once(':'));
+            hosts.any(|(host, _)| host == name)
+        };
+        let mut names = self.settings.list("http_hosts");
+        if let Some(at) = names.iter().position(is_of_other) {
+            names.remove(at);
+        }
+        let own = host.name().filter(|name| *name != node.name.as_str());
+        names.splice(..0, own.map(str::to_owned));
+        set("http_hosts", (!names.is_empty()).then(|| names.into()));
         set("tls", Some(Value::try_from(NodeFiles::default()).map_err(internal)?));
         // The other node's own address does not exist on the new host.
         if self.text("http_bind").is_some() && self.text("http_bind") == self.text("advertise") {

@@ -48,6 +48,14 @@ impl Host {
         }
     }
 
+    /// The name; `None` for an address.
+    pub(super) fn name(&self) -> Option<&str> {
+        match self {
+            Self::Address(_) => None,
+            Self::Name(name) => Some(name),
+        }
+    }
+
     pub(super) const fn is_v6(&self) -> bool {
         matches!(self, Self::Address(IpAddr::V6(_)))
     }
@@ -59,6 +67,11 @@ impl Host {
             Self::Name(name) => format!("{name}:{port}"),
         }
     }
+}
+
+/// Checks the names and addresses under which nodes are asked over HTTP.
+pub(super) fn check_names(names: &[String]) -> Result<(), Error> {
+    names.iter().try_for_each(|name| Host::parse(name).map(drop))
 }
 
 /// Checks that each node has its own host, since all nodes listen on the same ports.

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use cortado_protocol::NodeId;
 use cortado_transport::Profile;
 
-use crate::Error;
 use crate::authorities::NodeFiles;
+use crate::{Error, files};
 
-/// Gives all files of a folder to its owner, and lets the nodes' group read the nodes' keys.
+/// Gives all files of a folder to its owner, and lets the nodes' group read the nodes' folders and keys.
 pub(super) fn share(dir: &Path, nodes: &[NodeId], node_group: u32) -> Result<(), Error> {
     share_paths(dir, &[dir.to_owned()], nodes, node_group)
 }
@@ -29,18 +29,19 @@ pub(super) fn share_paths(
     node_group: u32,
 ) -> Result<(), Error> {
     let failed = |source| Error::io("share the files in", dir, source);
-    let keys = nodes.iter().map(|node| NodeFiles::default().key_in(&dir.join(node.as_str())));
-    let keys: Vec<_> = keys.collect();
+    let folders = Vec::from_iter(nodes.iter().map(|node| dir.join(node.as_str())));
+    let keys = Vec::from_iter(folders.iter().map(|folder| NodeFiles::default().key_in(folder)));
     // Before the files change their owner: only the owner may change the mode.
-    for key in &keys {
+    for (folder, key) in folders.iter().zip(&keys) {
+        files::set_folder_mode(folder, 0o750).map_err(failed)?;
         fs::set_permissions(key, Permissions::from_mode(0o640)).map_err(failed)?;
     }
     let owner = fs::metadata(dir).map_err(failed)?;
     for path in paths {
         give(path, path.is_dir(), owner.uid(), owner.gid()).map_err(failed)?;
     }
-    for key in &keys {
-        lchown(key, Some(owner.uid()), Some(node_group)).map_err(failed)?;
+    for shared in folders.iter().chain(&keys) {
+        lchown(shared, Some(owner.uid()), Some(node_group)).map_err(failed)?;
     }
     Ok(())
 }
@@ -73,7 +74,7 @@ mod tests {
         let group = fs::metadata(root.path()).unwrap().gid();
         share(root.path(), &[node], group).unwrap();
         let mode = |name| fs::metadata(folder.join(name)).unwrap().mode() & 0o777;
-        assert_eq!((mode("node.key"), mode("node.pem")), (0o640, 0o600));
+        assert_eq!((mode("."), mode("node.key"), mode("node.pem")), (0o750, 0o640, 0o600));
         assert_eq!(fs::metadata(folder.join("node.key")).unwrap().gid(), group);
     }
 }

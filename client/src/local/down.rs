@@ -30,9 +30,17 @@ pub struct Ended {
 /// [`Error::BadInput`] if there is no cluster, [`Error::Unreachable`] if a process does not end.
 pub fn down(path: &Path, wipe: bool) -> Result<Vec<Ended>, Error> {
     let folder = Folder::open_locked(path)?;
-    let nodes = folder.nodes()?;
+    let ended = stop_all(&folder.nodes()?, STOP_LIMIT)?;
+    if wipe {
+        folder.wipe()?;
+    }
+    Ok(ended)
+}
+
+/// Stops these nodes at once without a drain, and kills those that take longer than `limit`.
+pub(super) fn stop_all(nodes: &[NodeFolder], limit: Duration) -> Result<Vec<Ended>, Error> {
     // Marks all nodes first: a node that still runs would start a stopped one.
-    for node in &nodes {
+    for node in nodes {
         node.retire()?;
     }
     let running: Vec<_> = nodes.iter().filter_map(|node| Some((node, node.process()?))).collect();
@@ -41,7 +49,7 @@ pub fn down(path: &Path, wipe: bool) -> Result<Vec<Ended>, Error> {
         // A paused process handles no signal until it is resumed.
         let _ = process.signal(Signal::CONT);
     }
-    let deadline = Instant::now() + STOP_LIMIT;
+    let deadline = Instant::now() + limit;
     let mut ended = Vec::new();
     for (node, process) in &running {
         let by_itself = process.wait_end(deadline.saturating_duration_since(Instant::now()));
@@ -49,9 +57,6 @@ pub fn down(path: &Path, wipe: bool) -> Result<Vec<Ended>, Error> {
             node.kill()?;
         }
         ended.push(Ended { node: node.name(), by_itself });
-    }
-    if wipe {
-        folder.wipe()?;
     }
     Ok(ended)
 }

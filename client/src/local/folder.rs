@@ -8,9 +8,10 @@ use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::NodeFolder;
+use super::page::TOKEN_FILE;
 use crate::authorities::Authorities;
 use crate::cluster::REVOKED_FILE;
-use crate::{Error, Timing};
+use crate::{Error, Timing, files};
 
 /// Marks the folder as a local cluster.
 const MARKER: &str = "cluster.toml";
@@ -107,9 +108,16 @@ impl Folder {
                 )));
             }
         }
+        files::private_folder(&path)?;
         let folder = Self { path, wanted, lock: Some(lock) };
         folder.save()?;
         Ok(folder)
+    }
+
+    /// Shuts other users out of the folder and those of its nodes, whichever release or copy has made them.
+    pub(super) fn make_private(&self) -> Result<(), Error> {
+        files::private_folder(&self.path)?;
+        self.nodes()?.iter().try_for_each(|node| files::private_folder(node.path()))
     }
 
     /// Writes the marker.
@@ -176,7 +184,7 @@ impl Folder {
         }
         let authority = self.authority();
         remove(fs::remove_dir_all(&authority), &authority)?;
-        for name in PROFILE.iter().chain(&[MARKER, LOCK]) {
+        for name in PROFILE.iter().chain(&[TOKEN_FILE, MARKER, LOCK]) {
             let file = self.path.join(name);
             remove(fs::remove_file(&file), &file)?;
         }

@@ -64,7 +64,8 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
     let authorities = Authorities::load(&folder.authority())?;
     for node in &mut nodes[existing..] {
         node.config.join.clone_from(&join);
-        authorities.write_node(node.path(), node.name(), &["localhost".into()], &[LOOPBACK])?;
+        let names = ["localhost".to_owned(), LOOPBACK.to_string()].into();
+        authorities.write_node(node.path(), node.name(), &names)?;
         // Written last: a folder with a configuration counts as a node.
         node.save()?;
     }

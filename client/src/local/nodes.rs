@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{PortClaim, ProcessId, logs};
 use crate::Error;
 use crate::authorities::NodeFiles;
+use crate::init::settings::{Settings, marked};
 
 /// Environment variable with the path of the daemon, if it is not beside the client.
 pub(super) const DAEMON_VARIABLE: &str = "CORTADO_NODE";
@@ -86,7 +87,7 @@ impl NodeFolder {
     /// A new node; only its folder is made.
     pub(super) fn create(cluster: &Path, config: NodeConfig) -> Result<Self, Error> {
         let path = cluster.join(config.node.as_str());
-        fs::create_dir_all(&path).map_err(|source| Error::io("create", &path, source))?;
+        crate::files::private_folder(&path)?;
         Ok(Self { node_dir: NodeDir::new(path), config })
     }
 
@@ -94,7 +95,7 @@ impl NodeFolder {
     pub(super) fn save(&self) -> Result<(), Error> {
         let path = self.node_dir.config();
         let text = toml::to_string(&self.config).expect("plain values serialize to TOML");
-        crate::files::write(&path, text.as_bytes(), false)
+        crate::files::write(&path, marked(&text).as_bytes(), true)
             .map_err(|source| Error::io("write", &path, source))
     }
 
@@ -102,6 +103,11 @@ impl NodeFolder {
     #[must_use]
     pub fn path(&self) -> &Path {
         self.node_dir.path()
+    }
+
+    /// The path of its configuration.
+    pub(super) fn config_file(&self) -> PathBuf {
+        self.node_dir.config()
     }
 
     /// Its name.
@@ -129,7 +135,7 @@ impl NodeFolder {
 
     /// Whether its HTTP port speaks TLS.
     pub(crate) fn has_https(&self) -> bool {
-        self.config.other.contains_key("http_cert")
+        Settings::parse(self.config.other.to_string()).is_ok_and(|added| added.has_https())
     }
 
     /// Its address for PostgreSQL's clients.
@@ -289,7 +295,7 @@ fn empty(folder: &Path) -> std::io::Result<()> {
 }
 
 /// The daemon: `$CORTADO_NODE`, or the one beside this program.
-fn daemon() -> Result<PathBuf, Error> {
+pub(super) fn daemon() -> Result<PathBuf, Error> {
     if let Some(path) = std::env::var_os(DAEMON_VARIABLE).filter(|path| !path.is_empty()) {
         return Ok(path.into());
     }

@@ -1,7 +1,6 @@
 //! Starts a new or existing local cluster, and waits until its nodes see each other.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -213,11 +212,22 @@ fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Starts the stopped nodes from a place on, unless they are forgotten. Waits until these, and the earlier ones that
-/// run, see each other alive.
+/// Like [`start_and_await`], for the nodes from a place on.
 async fn start_from(folder: &Folder, first: usize) -> Result<UpReport, Error> {
-    let (cluster, mut earlier) = (Cluster::from_folder(folder.path())?, folder.nodes()?);
-    let mut nodes = earlier.split_off(first.min(earlier.len()));
+    let mut earlier = folder.nodes()?;
+    let nodes = earlier.split_off(first.min(earlier.len()));
+    start_and_await(folder, earlier, nodes).await
+}
+
+/// Starts those of `nodes` that do not run, unless they are forgotten. Waits until these, and the `earlier` ones that
+/// run, see each other alive.
+pub(super) async fn start_and_await(
+    folder: &Folder,
+    mut earlier: Vec<NodeFolder>,
+    mut nodes: Vec<NodeFolder>,
+) -> Result<UpReport, Error> {
+    folder.make_private()?;
+    let cluster = Cluster::from_folder(folder.path())?;
     for list in [&mut earlier, &mut nodes] {
         list.retain(|node| {
             !node.config.tls.fingerprint_in(node.path()).is_ok_and(|own| cluster.is_barred(own))
@@ -238,8 +248,16 @@ async fn start_from(folder: &Folder, first: usize) -> Result<UpReport, Error> {
         let Some(node) = running.iter().rfind(|node| !views.contains_key(&node.name())) else {
             break running;
         };
-        match cluster_view(&cluster, node.client_addr()).await {
-            Some(view) if sees_all(&view, &running) => drop(views.insert(node.name(), view)),
+        match cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await {
+            Ok((ClientResponse::Cluster(view), _)) if sees_all(&view, &running) => {
+                views.insert(node.name(), view);
+            }
+            Err(why) if why.is_refusal() && !started.contains(&node.name()) => {
+                return Err(Error::Unreachable(format!(
+                    "{} runs already, but {why}. If it is of another release, `cortado local restart` upgrades the cluster",
+                    node.name()
+                )));
+            }
             _ => {
                 give_up(deadline, &nodes, "does not see every node alive")?;
                 tokio::time::sleep(ASK_EVERY).await;
@@ -258,13 +276,6 @@ async fn start_from(folder: &Folder, first: usize) -> Result<UpReport, Error> {
         min_copies: view.min_copies,
     };
     Ok(UpReport { folder: folder.path().to_owned(), started, view, durability })
-}
-
-async fn cluster_view(cluster: &Cluster, addr: SocketAddr) -> Option<ClusterView> {
-    match cluster.ask(addr, &ClientRequest::Cluster, ANSWER_TIME).await {
-        Ok((ClientResponse::Cluster(view), _)) => Some(view),
-        _ => None,
-    }
 }
 
 fn sees_all(view: &ClusterView, nodes: &[&NodeFolder]) -> bool {
@@ -311,6 +322,9 @@ mod tests {
         assert_eq!((two.replicas, two.min_copies), (2, 2));
         let five = Durability::of(5, 3, 2);
         assert_eq!((five.replicas, five.min_copies), (3, 2));
-        assert!(five.sentence().contains("fsync on 2 of 3; the loss of any 1 disk loses nothing"));
+        assert_eq!(
+            five.sentence(),
+            "5 nodes: acknowledged by fsync on 2 of 3; they share this machine, so nothing survives the loss of its disk"
+        );
     }
 }

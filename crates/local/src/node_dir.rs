@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -136,7 +136,8 @@ impl NodeDir {
         if self.process().is_some() {
             return Ok(Start::Running);
         }
-        let log = File::options().append(true).create(true).open(self.log());
+        // Messages may quote data.
+        let log = File::options().append(true).create(true).mode(0o600).open(self.log());
         let log = log.map_err(|error| about(&self.log(), &error))?;
         let mut child = Command::new(daemon)
             .arg("--config")

@@ -3,7 +3,9 @@
 //! §4.2.1.6). A client's certificate without a role was issued when there were no roles, and has all rights.
 //! Authorities write it; verifiers and connections read it.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::net::IpAddr;
 
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::{Caller, Role};
@@ -86,6 +88,24 @@ pub enum IdentityError {
 pub(crate) fn valid_until(certificate: &CertificateDer<'_>) -> Option<u64> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
     u64::try_from(parsed.validity().not_after.timestamp()).ok()
+}
+
+/// The host names, in lower case, and the IP addresses for which a certificate is valid. Only HTTP and PostgreSQL
+/// clients look at them. A malformed certificate has none.
+#[must_use]
+pub fn host_names(certificate: &CertificateDer<'_>) -> BTreeSet<String> {
+    let Ok((_, parsed)) = X509Certificate::from_der(certificate) else { return BTreeSet::new() };
+    let Ok(Some(names)) = parsed.subject_alternative_name() else { return BTreeSet::new() };
+    let text = |name: &GeneralName<'_>| match *name {
+        GeneralName::DNSName(name) => Some(name.to_ascii_lowercase()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            address.ok().map(|address| address.to_string())
+        }
+        _ => None,
+    };
+    names.value.general_names.iter().filter_map(text).collect()
 }
 
 impl Identity {

@@ -26,7 +26,8 @@ pub use chaos::NetworkFaults;
 pub use endpoint::{Endpoint, EndpointError, Handshake};
 pub use frames::{Duplex, FrameReader, FrameWriter, ReadError, WriteError};
 pub use identity::{
-    Identity, IdentityError, Party, checked_name, peer_certificate, peer_identity, peer_node,
+    Identity, IdentityError, Party, checked_name, host_names, peer_certificate, peer_identity,
+    peer_node,
 };
 pub use profile::{Profile, ProfileError, is_address};
 pub use refusal::{ConnectError, Refusal, RefusalLog, Side};

@@ -97,7 +97,8 @@ impl Cluster {
 
     /// Starts so many nodes with the `local up` that `adjust` returns, and claims their ports.
     fn started(mut self, nodes: usize, adjust: impl FnOnce(Cortado) -> Cortado) -> Self {
-        adjust(self.local("up").args(&["--nodes", &nodes.to_string()])).run().ok();
+        // With `--json` the cluster gets no token for the page, and so starts empty.
+        adjust(self.local("up").args(&["--json", "--nodes", &nodes.to_string()])).run().ok();
         self.claims = self.nodes().iter().map(NodeFolder::claim_ports).collect();
         self
     }
@@ -138,7 +139,7 @@ impl Cluster {
         for node in self.nodes() {
             self.configure(node.name().as_str(), settings);
         }
-        self.local("up").run().ok();
+        self.local("up").args(&["--json"]).run().ok();
     }
 
     /// Adds lines to a node's configuration, which it reads when it starts.

@@ -30,10 +30,13 @@ pub(in crate::cli) struct InitArguments {
     /// Where clients reach the nodes, in the same order, if not at their hosts' port 7402
     #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
     pub(in crate::cli) published: Vec<SocketAddr>,
-    /// Where browsers reach the nodes, in the same order. The nodes then answer everyone who reaches their
-    /// HTTP port; otherwise only programs on their own machines
+    /// Where browsers reach the nodes, in the same order. The nodes then listen for HTTP on all addresses, with
+    /// TLS; otherwise only on loopback
     #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
     pub(in crate::cli) published_http: Vec<SocketAddr>,
+    /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub(in crate::cli) http_hosts: Vec<String>,
     /// The nodes' data folder on their hosts
     #[arg(long, value_name = "DIR", default_value = "data")]
     pub(in crate::cli) data: PathBuf,
@@ -52,7 +55,7 @@ pub(in crate::cli) struct InitArguments {
     /// Let `cortado chaos` disturb the network and the disks of the nodes
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
     pub(in crate::cli) allow_chaos: bool,
-    /// Keep the cluster if it is in DIR already; it gets the nodes that it lacks, and the ports of
+    /// Keep the cluster if it is in DIR already; it is renewed, and gets the nodes that it lacks and the ports of
     /// --published-http
     #[arg(long)]
     pub(in crate::cli) once: bool,
@@ -90,6 +93,20 @@ pub(in crate::cli) struct NewNodeArguments {
     pub(in crate::cli) like: Option<PathBuf>,
 }
 
+/// Arguments of `init renew`.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RenewArguments {
+    /// Folders of nodes, such as copies from their hosts; without them all in the cluster's folder
+    #[arg(value_name = "NODE_DIR")]
+    pub(in crate::cli) folders: Vec<PathBuf>,
+    /// Folder of the cluster, with its authority; without it that of --cluster
+    #[arg(long, value_name = "DIR")]
+    pub(in crate::cli) dir: Option<PathBuf>,
+    /// Further names under which each node is asked over HTTP or by PostgreSQL clients
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub(in crate::cli) http_hosts: Vec<String>,
+}
+
 /// `cortado init …`, for a cluster that is there.
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum InitCommand {
@@ -98,6 +115,11 @@ pub(in crate::cli) enum InitCommand {
 Example:
   cortado --cluster c init node node-4 --host 10.0.0.4 --out c/node-4")]
     Node(NewNodeArguments),
+    /// Bring the generated settings and the certificates of nodes up to date; your own settings stay
+    #[command(after_help = "\
+Example:
+  cortado --cluster c init renew --http-hosts cortado.example.com")]
+    Renew(RenewArguments),
     /// Make the profile of another client, with the cluster's authority
     #[command(after_help = "\
 Example:

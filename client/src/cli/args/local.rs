@@ -51,6 +51,13 @@ pub(in crate::cli) enum LocalCommand {
         #[arg(long)]
         wipe: bool,
     },
+    /// Restart all nodes together with this release's programs, and renew their generated settings
+    ///
+    /// This is how a local cluster is upgraded. No data moves. Nodes that were drained or stopped stay down.
+    Restart {
+        #[command(flatten)]
+        dir: DirArgument,
+    },
     /// Kill a node (SIGKILL); its peers start it again
     Kill(NodeArguments),
     /// Start a node again
