@@ -454,6 +454,12 @@ fn http_config(settings: &Settings) -> anyhow::Result<cortado_http::Config> {
     let mut hosts = settings.http_hosts.clone();
     hosts.extend(["localhost".to_owned(), settings.node.to_string()]);
     let files = settings.http_port.or(settings.pg_port).and(settings.http_certificate());
+    if settings.shows_own_certificate() {
+        tracing::info!(
+            "HTTP and the PostgreSQL port listen beyond this host, so they have TLS: clients trust ca.pem of the \
+             cluster's profile. http_cert names another certificate, and http_plain_text = true turns TLS off"
+        );
+    }
     let certificate = files.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
     Ok(cortado_http::Config {
         node: settings.node,
