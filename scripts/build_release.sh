@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Prints the folder that has the programs of a release. They are built from git, in target/releases/.
 #
-#   scripts/build_release.sh e6832cd
-#   RELEASE_BIN=DIR scripts/build_release.sh e6832cd    only checks programs that were built before
+#   scripts/build_release.sh ed6a1c2
+#   RELEASE_BIN=DIR scripts/build_release.sh ed6a1c2    only checks programs that were built before
 set -euo pipefail
 
 # A debug build does not name its commit, so the version of the protocol identifies it.
-declare -A protocols=([6ca0030]=1 [10ae1ea]=22 [302e073]=23 [e6832cd]=24)
+declare -A protocols=([6ca0030]=1 [10ae1ea]=22 [302e073]=23 [e6832cd]=24 [ed6a1c2]=25)
 release=${1:-none}
 bin=${RELEASE_BIN:+$(realpath "$RELEASE_BIN")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

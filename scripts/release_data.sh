@@ -2,12 +2,12 @@
 # Makes the data folders of a release again: runs a cluster of its programs, stops it, and writes the
 # archives tests/releases/RELEASE/data-*.tar.xz. tests/releases/README.md says what they hold.
 #
-#   scripts/release_data.sh e6832cd
+#   scripts/release_data.sh ed6a1c2
 #
 #   RELEASE_BIN=DIR    the release's cortado and cortado-node; by default they are built from git
 #   WEBHOOK_BIN=FILE   the program tests/src/bin/webhook.rs; by default it is built
 #
-# Needs git, GNU tar, xz, jq, curl and psql. Stops everything that it has started, also after Ctrl-C.
+# Needs git, GNU tar, xz, jq, curl, psql and faketime. Stops everything that it has started, also after Ctrl-C.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -30,6 +30,8 @@ release=${1:-}
 . "$parts/history.sh"
 # shellcheck source=scripts/release_data/partition.sh
 . "$parts/partition.sh"
+# shellcheck source=scripts/release_data/billing.sh
+. "$parts/billing.sh"
 
 # folder_of_6ca0030 STOP
 folder_of_6ca0030() {
@@ -138,6 +140,53 @@ partition_of_e6832cd() {
     pack partitioned
 }
 
+# The meters of sql.sh, with corrections and a displaced event.
+meters_of_ed6a1c2() {
+    continue_meters
+    displace_an_event
+    correct_meters
+    record_meters stored "$@"
+}
+
+shop_of_ed6a1c2() {
+    start_cluster
+    grant_sql_access
+    store_tables
+    start_meters
+    add_a_view_without_retention
+    open_the_shop
+    retire_windows
+    meters_of_ed6a1c2 "${meter_relations[@]}" "${shop_relations[@]}"
+    record_sql stored grants 'SHOW GRANTS'
+    record_stream brief analytics.window metrics.daily
+    record_outputs
+    kill_before_the_relay
+    on_a_copy record_later_shop
+    on_a_copy derive_a_token
+    pack killed
+}
+
+held_of_ed6a1c2() {
+    start_cluster
+    hold_at_protocol_24
+    grant_sql_access
+    store_tables
+    start_meters
+    add_a_view_without_retention
+    meters_of_ed6a1c2 "${meter_relations[@]}"
+    record_outputs
+    stop_nodes killed
+    on_a_copy record_later_meters "${meter_relations[@]}"
+    pack held
+}
+
+grown_of_ed6a1c2() {
+    start_cluster --nodes 1
+    grow_from_one_node
+    stop_nodes stopped
+    pack grown
+}
+
 bin=$(scripts/build_release.sh "$release")
 PATH=$bin:$PATH
 case $release in
@@ -159,5 +208,12 @@ case $release in
         folder_of_plans stopped
         history_of_e6832cd killed
         partition_of_e6832cd
+        ;;
+    ed6a1c2)
+        use_webhook
+        folder_of_plans stopped
+        shop_of_ed6a1c2
+        held_of_ed6a1c2
+        grown_of_ed6a1c2
         ;;
 esac

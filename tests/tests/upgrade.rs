@@ -7,11 +7,14 @@ mod access;
 mod adoption;
 mod answers;
 mod datasets;
+mod grown;
 mod history;
 mod imports;
 mod jobs;
 mod keys;
+mod meters;
 mod partition;
+mod shop;
 mod sql;
 mod streams;
 mod views;
@@ -129,3 +132,37 @@ tests_of!(
         history::the_backup_is_whole_and_goes_on_in_an_empty_cluster,
     ]
 );
+
+tests_of!(
+    of_ed6a1c2_stopped,
+    "ed6a1c2/data-stopped",
+    [
+        jobs::members_and_jobs_are_as_they_were,
+        access::certificates_and_tokens_keep_their_roles_and_revocations,
+        streams::streams_are_as_they_were,
+        streams::a_stream_goes_on_with_its_cursors_schemas_and_audit_file,
+        streams::a_webhook_gets_the_rows_that_it_has_not_taken,
+    ]
+);
+
+tests_of!(
+    of_ed6a1c2_killed,
+    "ed6a1c2/data-killed",
+    [
+        shop::all_is_as_it_was_and_the_waiting_commit_is_relayed,
+        shop::the_backup_has_constraints_keys_and_windows_and_goes_on,
+        meters::the_webhook_gets_its_waiting_rows_and_writes_go_on,
+    ]
+);
+
+tests_of!(
+    of_ed6a1c2_held,
+    "ed6a1c2/data-held",
+    [
+        meters::all_is_as_it_was,
+        meters::the_webhook_gets_its_waiting_rows_and_writes_go_on,
+        meters::the_backup_is_whole_and_goes_on,
+    ]
+);
+
+tests_of!(of_ed6a1c2_grown, "ed6a1c2/data-grown", [grown::its_rows_stay_and_writes_go_on]);

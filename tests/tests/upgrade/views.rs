@@ -23,7 +23,7 @@ fn newest(rows: impl IntoIterator<Item = Value>) -> Costs {
 }
 
 /// Waits until the webhook, a reader with an old cursor and a new reader have the costs that the old program gave.
-fn await_costs(cluster: &Released, folder: &str) {
+pub(super) fn await_costs(cluster: &Released, folder: &str) {
     let answer = answers::text(cluster, &format!("sql/{folder}/spent.csv"));
     let fields = answer.lines().skip(1).map(|line| line.split(',').collect::<Vec<_>>());
     let costs: Costs = fields.map(|row| (row[0].to_owned(), row[1].parse().unwrap())).collect();
