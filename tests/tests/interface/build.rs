@@ -1,4 +1,4 @@
-//! The programs and sources that are probed: today's, or those of a release.
+//! The programs and sources that are probed: today's, or those of the last release.
 
 use std::path::{Path, PathBuf};
 
@@ -22,11 +22,6 @@ impl Build {
     /// Prepares a call of one of the programs.
     pub(super) fn call(&self, program: &str, arguments: &[&str]) -> Cortado {
         Cortado::of(&self.programs.join(program), arguments)
-    }
-
-    /// Whether `cortado` has this command.
-    pub(super) fn has(&self, command: &str) -> bool {
-        self.call("cortado", &["help", command]).run().code == Some(0)
     }
 
     /// Starts a local cluster of these programs.

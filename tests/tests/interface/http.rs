@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use tests::cluster::{Http, Webhook, wait_for};
+use tests::cluster::{Webhook, wait_for};
 
 use super::build::Build;
 use super::record::{Lines, demand, entries};
@@ -19,13 +19,15 @@ const LAST_METRICS: [&str; 2] = ["cortado_supervisor_term{", "cortado_stream_par
 pub(super) fn probe(build: &Build) -> Lines {
     let mut lines = Lines::new();
     let probed = build.up(1);
-    let Some(address) = probed.cluster.nodes()[0].http_addr() else { return lines };
-    let (http, webhook) = (Http::at(address), Webhook::start());
+    let (http, webhook) = (probed.cluster.http("node-1"), Webhook::start());
+    let made = probed.json("init token --role reader", &["dashboard"]).remove(0);
+    let bearer = format!("Bearer {}", made["token"].as_str().unwrap());
+    let get = |path| http.try_get(path, &[("Authorization", &bearer)]).unwrap();
     let (plan, data) = sample::rides();
     probed.json("run", &[&plan, "--data", &data]);
     sample::stream(&probed, &webhook);
 
-    let description = http.get("/api/v1/openapi.json").json();
+    let description = get("/api/v1/openapi.json").json();
     for (path, methods) in members(&description["paths"]) {
         for (method, operation) in members(methods) {
             let route = format!("{} {path}", method.to_uppercase());
@@ -33,7 +35,7 @@ pub(super) fn probe(build: &Build) -> Lines {
         }
     }
     let data = wait_for("a window in /data", 30, || {
-        Some(http.get("/data").json())
+        Some(get("/data").json())
             .filter(|data| data["totals"]["counted"] == 100 && data["total"] == 60)
     });
     shape::fields(&mut lines, "GET /data answers ", &data);
@@ -45,10 +47,8 @@ pub(super) fn probe(build: &Build) -> Lines {
         LAST_METRICS.iter().all(|metric| text.contains(metric)).then_some(text)
     });
     metrics(&mut lines, &text);
-    // Older releases have no crate for HTTP.
-    let folders = ["node/src", "crates/http/src"].map(|folder| build.sources.join(folder));
-    for folder in folders.iter().filter(|folder| folder.exists()) {
-        metrics_in_sources(&mut lines, folder);
+    for folder in ["node/src", "crates/http/src"] {
+        metrics_in_sources(&mut lines, &build.sources.join(folder));
     }
     lines
 }

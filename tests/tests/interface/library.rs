@@ -1,5 +1,4 @@
-//! The public items of the crate `cortado`, read from its sources, and those types of other crates of
-//! the workspace that a program reaches through them.
+//! The public items of the crate `cortado`, read from its sources.
 
 mod names;
 mod spelling;
@@ -15,19 +14,61 @@ use self::names::{Modules, Name, is_for_tests, is_hidden, is_public};
 use self::spelling::{Scope, Speller};
 use super::record::{Lines, demand};
 
+/// What programs may rely on: to connect, run SQL, run a job, publish and follow. A type stands for its fields and
+/// traits, but not for its variants and methods.
+const PROMISED: [&str; 31] = [
+    "Cluster",
+    "Cluster::close",
+    "Cluster::from_folder",
+    "Cluster::new",
+    "Error",
+    "Error::exit_code",
+    "Target",
+    "job::PlanSource::load",
+    "job::new_job_id",
+    "job::submit",
+    "job::wait",
+    "publish::publish",
+    "stream::find",
+    "stream::rows",
+    "sql::Answer",
+    "sql::Answer::Copy",
+    "sql::Answer::Deleted",
+    "sql::Answer::Inserted",
+    "sql::Answer::Rows",
+    "sql::Answer::Updated",
+    "sql::Options",
+    "sql::Rows",
+    "sql::Rows::csv",
+    "sql::Rows::path",
+    "sql::Session",
+    "sql::Session::idempotent",
+    "sql::Session::in_process",
+    "sql::Session::keeping",
+    "sql::Session::new",
+    "sql::Session::run",
+    "sql::Session::warnings",
+];
+
+/// The lines of the promised items, without the fields that show types of other crates.
+pub(super) fn promised(mut lines: Lines) -> Lines {
+    lines.retain(|line| {
+        let (subject, description) = line.split_once(": ").unwrap_or((line, ""));
+        let item = subject.split(['.', ' ', '(']).next().unwrap().trim_start_matches("cortado::");
+        let is_internal = !description.contains("fn(") && description.contains("cortado_");
+        PROMISED.contains(&item) && !is_internal
+    });
+    lines
+}
+
 /// Describes the library of the workspace in `sources`.
 pub(super) fn probe(sources: &Path) -> Lines {
     let modules = Modules::read(sources);
     let paths = modules.public_paths();
     let exported = paths.iter().filter(|(_, paths)| paths.iter().any(|path| is_exported(path)));
-    let named = exported.map(|(name, _)| name.clone()).collect();
-    let speller = Speller { modules: &modules, paths: &paths, named };
+    let speller = Speller { modules: &modules, paths: &paths, named: BTreeSet::new() };
     let mut library = Library { speller, lines: Lines::new(), taken: BTreeSet::new() };
-    let mut described = BTreeSet::new();
-    while let Some(name) = library.speller.named.difference(&described).next().cloned() {
-        library.describe(&name);
-        described.insert(name);
-    }
+    exported.for_each(|(name, _)| library.describe(name));
     library.literals();
     library.lines
 }
@@ -143,13 +184,11 @@ impl Library<'_> {
     fn implementation(&mut self, scope: Scope<'_>, block: &ItemImpl) {
         let path = scope.owner;
         if let Some((_, contract, _)) = &block.trait_ {
-            // Like a derive, the line has only the last segment. It makes no other type public.
+            // Like a derive, the line has only the last segment.
             let last = contract.segments.last().unwrap();
-            let named = self.speller.named.clone();
             if last.ident != "Drop" {
                 self.add(scope, &format!("{path}: impl {}", last.ident), &last.arguments);
             }
-            self.speller.named = named;
             return;
         }
         for member in &block.items {
@@ -174,9 +213,9 @@ impl Library<'_> {
             FnArg::Typed(argument) => argument.ty.to_token_stream(),
         });
         let (arguments, bounds) = (quote!(#(#arguments),*), &generics.where_clause);
-        let named = std::mem::take(&mut self.speller.named);
+        self.speller.named.clear();
         self.speller.spell(scope, &arguments);
-        self.taken.extend(std::mem::replace(&mut self.speller.named, named));
+        self.taken.append(&mut self.speller.named);
         let tokens = quote!(#asyncness fn #generics (#arguments) #output #bounds);
         self.add(scope, &format!("{path}: "), tokens);
         if signature.constness.is_some() {

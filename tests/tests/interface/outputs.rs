@@ -21,20 +21,12 @@ pub(super) fn probe(build: &Build) -> Lines {
     tour.finished_job();
     tour.job_with_a_random_id();
     tour.cancelled_job();
-    if build.has("events") {
-        tour.stream();
-    }
-    if build.has("sql") {
-        tour.sql();
-        tour.meter();
-    }
-    if build.has("backup") {
-        tour.changes();
-        tour.backup();
-    }
-    if build.has("tokens") {
-        tour.access();
-    }
+    tour.stream();
+    tour.sql();
+    tour.meter();
+    tour.changes();
+    tour.backup();
+    tour.access();
     tour.faults();
     tour.nodes();
     tour.lines
@@ -104,9 +96,7 @@ impl Tour<'_> {
             self.see(command, &[&job]);
         }
         self.see("jobs", &[]);
-        if self.probed.build.has("delete") {
-            self.see("delete", &[&job]);
-        }
+        self.see("delete", &[&job]);
     }
 
     /// A job whose id is a UUID of version 4, as `uuidgen` prints one.
@@ -263,13 +253,11 @@ impl Tour<'_> {
             self.see(&format!("local {verb}"), &["node-3"]);
         }
         self.log();
-        if self.probed.build.has("forget") {
-            let forgotten = wait_for("node-3 to be forgotten", 30, || {
-                let answer = self.probed.cortado("forget node-3", &[]).run();
-                (answer.code == Some(0)).then(|| values(&answer.stdout).remove(0))
-            });
-            self.note("forget", &forgotten);
-        }
+        let forgotten = wait_for("node-3 to be forgotten", 30, || {
+            let answer = self.probed.cortado("forget node-3", &[]).run();
+            (answer.code == Some(0)).then(|| values(&answer.stdout).remove(0))
+        });
+        self.note("forget", &forgotten);
         self.see("drain", &["node-2"]);
         self.see("local down", &[]);
         self.exit("a cluster that is down", self.probed.cortado("jobs --timeout 1", &[]));

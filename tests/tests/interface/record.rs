@@ -37,13 +37,9 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
 pub(super) struct Release(pub(super) PathBuf);
 
 impl Release {
-    /// All releases that have a record.
-    pub(super) fn all() -> Vec<Self> {
-        let folders = entries(&releases_folder()).into_iter();
-        let all: Vec<_> =
-            folders.filter(|path| path.join("interface").is_dir()).map(Self).collect();
-        assert!(all.len() >= 2, "the records of releases are missing");
-        all
+    /// The release whose interface is recorded.
+    pub(super) fn last() -> Self {
+        Self(releases_folder().join("ed6a1c2"))
     }
 
     fn file(&self, part: &str, extension: &str) -> PathBuf {

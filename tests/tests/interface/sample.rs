@@ -6,24 +6,24 @@ use serde_json::Value;
 use tests::cluster::{Webhook, case_line, path_text, wait_for};
 
 use super::build::Probed;
-use super::record::releases_folder;
+use super::record::{Release, releases_folder};
 
 /// The plan and the dataset of a job that rejects a row.
 pub(super) fn rides() -> (String, String) {
-    let path = |path| path_text(&releases_folder().join(path));
-    (path("6ca0030/plans/rides.toml"), path("inputs/rides"))
+    let (plan, data) =
+        (Release::last().0.join("plans/rides.toml"), releases_folder().join("inputs/rides"));
+    (path_text(&plan), path_text(&data))
 }
 
 /// Starts the stream `events` with a webhook, and publishes steady events, a burst, a copy and a
 /// line that is no event. Waits until all windows are published and delivered. Returns what
 /// `events start` and `events publish` print.
 pub(super) fn stream(probed: &Probed<'_>, webhook: &Webhook) -> [Value; 2] {
-    let releases = releases_folder();
-    let plan = fs::read_to_string(releases.join("10ae1ea/plans/events.toml")).unwrap();
+    let plan = fs::read_to_string(Release::last().0.join("plans/events.toml")).unwrap();
     let hook = format!("[[webhooks]]\noutput = 'alerts.anomaly'\nwebhook = '{}'\n", webhook.url());
     let (plan_file, events_file) = (probed.path("events.toml"), probed.path("events.ndjson"));
     fs::write(&plan_file, plan + &hook).unwrap();
-    let schemas = path_text(&releases.join("inputs/events/schemas"));
+    let schemas = path_text(&releases_folder().join("inputs/events/schemas"));
     let started = probed.json("events start", &[&plan_file, "--schemas", &schemas]).remove(0);
 
     let steady = (0..40).map(|n| case_line(n, n * 5_000, "norte"));

@@ -7,6 +7,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::Item;
 
+use super::is_exported;
 use super::names::{Modules, Name};
 
 /// Where tokens are written.
@@ -25,10 +26,15 @@ pub(super) struct Speller<'a> {
 }
 
 impl Speller<'_> {
-    /// The public paths of an item. A type that programs get but can't name has a path with `_`.
+    /// The public paths of an item: those in `cortado`, if it has any. A type that programs get but can't name
+    /// has a path with `_`.
     pub(super) fn paths_of(&self, name: &Name) -> Vec<String> {
         let unnamed = || vec![format!("{}::_::{}", name[0], name[name.len() - 1])];
-        self.paths.get(name).cloned().unwrap_or_else(unnamed)
+        let mut paths = self.paths.get(name).cloned().unwrap_or_else(unnamed);
+        if paths.iter().any(|path| is_exported(path)) {
+            paths.retain(|path| is_exported(path));
+        }
+        paths
     }
 
     /// All spellings of the tokens: a type with several public paths gives one for each path.

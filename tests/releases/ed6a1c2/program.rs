@@ -1,26 +1,17 @@
-//! A program that is written against the library of release e6832cd. It compiles against that release,
+//! A program that is written against the library of release ed6a1c2. It compiles against that release,
 //! so it must not change.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use cortado::sql::{Answer, Options, Rows, Session};
-use cortado::{Cluster, Error, Timing, local};
+use cortado::{Cluster, Error};
 
 const REPORTS: &str = include_str!("plans/coffee.sql");
 
-/// Starts a cluster in `dir`, and writes the coffee reports of `data` to `out`. Returns the number of
+/// Connects to the cluster in `dir`, and writes the coffee reports of `data` to `out`. Returns the number of
 /// rows that were stored.
 pub(crate) async fn run(dir: &Path, data: &Path, out: &Path) -> Result<u64, Error> {
-    let nodes = local::Options {
-        nodes: Some(1),
-        replicas: 3,
-        min_copies: 2,
-        timing: Timing::Auto,
-        revive: false,
-        allow_chaos: false,
-    };
-    local::up_in_zones(dir, &nodes, Some(1)).await?;
     let cluster = Arc::new(Cluster::from_folder(dir)?);
     let options = Options { data: data.to_owned(), ..Options::default() };
     let mut session = Session::new(Arc::clone(&cluster), options).keeping(false);
@@ -36,15 +27,17 @@ pub(crate) async fn run(dir: &Path, data: &Path, out: &Path) -> Result<u64, Erro
     for name in ["transactions", "transaction_items", "users", "stores", "menu_items"] {
         session.run(&format!("CREATE TABLE {name} AS SELECT * FROM '{name}/*.csv'")).await?;
         let rows = query(&mut session, &format!("FROM {name}")).await?;
-        assert_eq!(rows.job, None);
-        for chunk in rows.chunks()? {
-            stored += chunk?.rows as u64;
-        }
+        stored += rows.csv()?.lines().count() as u64 - 1;
     }
     change_a_table(&mut session).await?;
     correct_a_stream(&mut session).await?;
+    for _ in 0..2 {
+        let session = Session::new(Arc::clone(&cluster), Options::default());
+        let insert = "INSERT INTO kept VALUES (3, 'c')";
+        let answer = session.idempotent(Some("once".into())).run(insert).await?;
+        assert!(matches!(answer, Answer::Inserted { rows: 1, .. }));
+    }
     cluster.close().await;
-    local::down(dir, true)?;
     Ok(stored)
 }
 
