@@ -2,7 +2,6 @@
 
 import csv
 import json
-import re
 import subprocess
 import time
 from collections.abc import Callable
@@ -40,24 +39,21 @@ class Programs:
         self.name = name
         self.client = folder / "cortado"
         self.node = folder / "cortado-node"
-        self.version, protocol = re.findall(r"(\S+) \(.*protocol (\d+)\)", self.once("--version"))[0]
-        self.protocol = int(protocol)
+        self.version = self.once("--version").split()[1]
 
-    def once(self, *arguments: str, stdin: str = "") -> str:
-        done = subprocess.run(
-            [self.client, *arguments], input=stdin, capture_output=True, text=True, timeout=GIVE_UP_SECONDS
-        )
+    def once(self, *arguments: str) -> str:
+        done = subprocess.run([self.client, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True)
         if done.returncode != 0:
             kind = Unavailable if done.returncode == UNAVAILABLE else Failure
             raise kind(f"the {self.name} client has exit code {done.returncode} for {arguments}: {done.stderr}")
         return done.stdout
 
-    def run(self, *arguments: str, stdin: str = "") -> str:
+    def run(self, *arguments: str) -> str:
         """Runs a command that is safe to repeat, and repeats it while the cluster is unavailable."""
         deadline = time.monotonic() + GIVE_UP_SECONDS
         while True:
             try:
-                return self.once(*arguments, stdin=stdin)
+                return self.once(*arguments)
             except Unavailable as error:
                 if time.monotonic() > deadline:
                     raise
