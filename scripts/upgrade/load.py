@@ -26,7 +26,8 @@ REST_SECONDS = 0.05
 BEGINNING = datetime(2025, 10, 1)
 OBJECTS = """
     CREATE STREAM usage (id text PRIMARY KEY, time timestamp, subject text, amount bigint) WITH (time = 'time');
-    CREATE MATERIALIZED VIEW totals AS SELECT subject, count(*) AS events, sum(amount) AS amount FROM usage GROUP BY ALL;
+    CREATE MATERIALIZED VIEW totals AS
+    SELECT subject, count(*) AS events, sum(amount) AS amount FROM usage GROUP BY ALL;
     CREATE TABLE wallet AS SELECT 0 AS credit;
     CREATE STREAM top_ups (id bigint PRIMARY KEY, time timestamp) WITH (time = 'time')
 """
