@@ -167,24 +167,15 @@ pub async fn tokens(cluster: &Cluster) -> Result<Vec<Token>, Error> {
 /// # Errors
 /// Like [`Cluster::request`].
 pub async fn tokens_with_streams(cluster: &Cluster) -> Result<(Vec<Token>, Scopes), Error> {
-    match cluster.request(&ClientRequest::Access(AccessRequest::List)).await? {
-        // Nodes that know no publishers send no tail.
-        (ClientResponse::Access(tokens), tail) => {
-            Ok((tokens, frame::first_of_postcard(&tail).unwrap_or_default()))
-        }
-        (other, _) => Err(unexpected(&other)),
-    }
+    let (tokens, (scopes, _)) = tokens_with_expiries(cluster).await?;
+    Ok((tokens, scopes))
 }
 
 /// The same, with the times at which tokens expire.
 pub(crate) async fn tokens_with_expiries(
     cluster: &Cluster,
 ) -> Result<(Vec<Token>, (Scopes, Expiries)), Error> {
-    if !cortado_sdk::views::has_protocol_25(cluster).await? {
-        let (tokens, scopes) = tokens_with_streams(cluster).await?;
-        return Ok((tokens, (scopes, Expiries::new())));
-    }
-    match cluster.request(&ClientRequest::Access(AccessRequest::ListExpiring)).await? {
+    match cluster.request(&ClientRequest::Access(AccessRequest::List)).await? {
         (ClientResponse::Access(tokens), tail) => {
             Ok((tokens, frame::from_postcard(&tail).map_err(internal)?))
         }

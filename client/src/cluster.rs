@@ -277,9 +277,6 @@ impl Cluster {
     /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
     /// the cluster's patience.
     pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
-        if *request == ClientRequest::Jobs {
-            return Ok((ClientResponse::Jobs(requests::jobs(self).await?.jobs), Bytes::new()));
-        }
         Ok(self.request_any(request).await?)
     }
 

@@ -10,7 +10,6 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
 use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_sdk::terms;
-use cortado_sdk::views::has_protocol_25;
 use cortado_stream::Cut;
 use cortado_views::recount::LastRows;
 
@@ -36,15 +35,12 @@ pub(crate) async fn list(cluster: &Cluster, job: JobId) -> Result<Vec<ViewStatus
     }
 }
 
-/// The present name of a view, unless it was dropped or not all nodes can follow its replacements.
+/// The present name of a view, unless it was dropped .
 pub(crate) async fn name_now(
     cluster: &Cluster,
     job: JobId,
     view: ViewId,
 ) -> Result<Option<String>, Error> {
-    if !has_protocol_25(cluster).await? {
-        return Ok(None);
-    }
     let current = match ask(cluster, job, ViewRequest::Current(view)).await?.0 {
         ClientResponse::Stream(StreamResponse::View(ViewResponse::Current(current))) => current,
         other => return Err(unexpected(&other)),

@@ -23,8 +23,6 @@
 
 mod announce;
 mod config;
-#[cfg(test)]
-mod golden_tests;
 mod packet;
 mod rumour;
 mod screen;

@@ -369,9 +369,6 @@ fn marked(kind: u8, data: &[u8]) -> Bytes {
 }
 
 #[cfg(test)]
-mod golden_tests;
-
-#[cfg(test)]
 mod tests {
     use super::*;
 

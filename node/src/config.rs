@@ -10,7 +10,6 @@ use anyhow::{Context, bail};
 use cortado_http::Readers;
 use cortado_membership::Profile;
 use cortado_protocol::topology::Zone;
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{NodeId, limits};
 use serde::Deserialize;
 use url::{Origin, Url};
@@ -72,9 +71,6 @@ pub struct Flags {
     /// The data folder is an older copy: the node counts for no quorum until its peers have refilled it.
     #[arg(long, env = "CORTADO_RESTORED")]
     pub restored: bool,
-    /// Speak no newer version of the protocol than this one, so that the cluster keeps to it.
-    #[arg(long, env = "CORTADO_MAX_PROTOCOL", value_name = "VERSION")]
-    pub max_protocol: Option<u32>,
     /// How the node writes its log: by default text on a terminal, and JSON otherwise.
     #[arg(long, env = "CORTADO_LOG_FORMAT", value_name = "FORMAT", value_enum)]
     pub log_format: Option<LogFormat>,
@@ -193,7 +189,7 @@ pub struct Settings {
     pub min_copies: u8,
     /// The name of the nodes that may fail together with this one.
     pub zone: Option<Zone>,
-    /// The newest version of the protocol that this node speaks; the program's newest if not given.
+    /// A key that has no effect. The node warns of it, so that a configuration of 0.3.0 still starts.
     pub max_protocol: Option<u32>,
     /// Slots of new jobs.
     #[serde(default = "small::<_, 64>")]
@@ -340,7 +336,6 @@ impl Settings {
         settings.pg_advertise = flags.pg_advertise.or(settings.pg_advertise);
         settings.allow_chaos |= flags.allow_chaos;
         settings.restored = flags.restored;
-        settings.max_protocol = flags.max_protocol.or(settings.max_protocol);
         settings.log_format = flags.log_format.unwrap_or(settings.log_format);
         settings.advertise = flags.advertise.or(settings.advertise);
         settings.follow_own_name = settings.advertise.is_none() && settings.bind.is_unspecified();
@@ -369,18 +364,6 @@ impl Settings {
         }
         if usize::from(self.replicas) > limits::MEMBERS {
             bail!("replicas = {}: expected at most {}", self.replicas, limits::MEMBERS);
-        }
-        if let Some(version) =
-            self.max_protocol.filter(|version| !Protocols::ALL.contains(*version))
-        {
-            let advice = match version < Protocols::ALL.oldest {
-                true => {
-                    "; finish the upgrade to release 0.2.0 with its own program, or stop all nodes, \
-                         remove max_protocol, and start them with this one"
-                }
-                false => "",
-            };
-            bail!("max_protocol = {version}: this program speaks {}{advice}", Protocols::ALL);
         }
         if let Err(error) = self.log.parse::<tracing_subscriber::EnvFilter>() {
             bail!("log = \"{}\": {error}; expected for example info,cortado_core=debug", self.log);
@@ -512,12 +495,6 @@ impl Settings {
         let has_port = self.http_port.or(self.pg_port).is_some();
         let is_open = has_port && !self.http_bind.to_canonical().is_loopback();
         is_open && self.http_cert.is_none() && !self.http_plain_text
-    }
-
-    /// The versions of the protocol that this node speaks.
-    #[must_use]
-    pub fn protocols(&self) -> Protocols {
-        self.max_protocol.map_or(Protocols::ALL, Protocols::up_to)
     }
 
     /// Bytes of memory for jobs.

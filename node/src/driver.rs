@@ -342,10 +342,10 @@ impl Driver {
 fn from_peer(event: PeerEvent, inputs: &mut Vec<Input>) {
     match event {
         PeerEvent::LinkUp { peer, hello, terms } => {
-            inputs.extend([Input::Terms(peer, Some(terms)), Input::LinkUp(hello)]);
+            inputs.extend([Input::Terms(peer, terms), Input::LinkUp(hello)]);
         }
         PeerEvent::Inbound { conn, hello, terms } => {
-            inputs.extend([Input::Terms(hello.node, Some(terms)), Input::Inbound(conn, hello)]);
+            inputs.extend([Input::Terms(hello.node, terms), Input::Inbound(conn, hello)]);
         }
         PeerEvent::Input(input) => inputs.push(input),
     }

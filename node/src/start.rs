@@ -35,6 +35,7 @@ use crate::network::gossip::{Gossip, GossipConfig, Memory};
 use crate::network::peers::{self, Peers, PeersConfig};
 use crate::network::post::{Authorities, Gate, Post};
 use crate::network::refused;
+use crate::network::roll_call::RollCall;
 use crate::network::webhooks::Webhooks;
 use crate::storage::crash_marker::{self, Notes};
 use crate::storage::disk::{Disk, NodeState};
@@ -47,7 +48,7 @@ use crate::system::priority::behind;
 use crate::system::runtime::SideRuntime;
 use crate::system::{confinement, machine};
 use crate::telemetry::error_text::sentence;
-use crate::telemetry::health::HealthPort;
+use crate::telemetry::health::{Doctor, HealthPort};
 use crate::telemetry::history::History;
 use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::meters::Meters;
@@ -94,14 +95,19 @@ pub async fn run(
     let chaos =
         settings.allow_chaos.then(|| Chaos::new(seed as u64, settings.disk_reserve_mib << 20));
     let faults = chaos.as_ref().map(|chaos| chaos.network().clone());
-    let (owner, protocols) = ((&*settings.cluster, settings.node), settings.protocols());
-    let disk = Disk::open(&settings.data, owner, protocols, chaos.as_ref())?;
+    let disk = Disk::open(&settings.data, (&settings.cluster, settings.node), chaos.as_ref())?;
     NodeDir::new(&settings.folder).claim().context("can't write down this node's process")?;
     let health = HealthPort::open(&settings.data, disk.state.clone())
         .context("can't answer for this node's health")?;
     let reviver = settings.reviver()?;
+    if settings.max_protocol.is_some() {
+        tracing::warn!("max_protocol has no effect, since a cluster runs one release: remove it");
+    }
+    if !await_release(&settings, (&disk, &tls), health.doctor(), stop.clone()).await? {
+        return Ok(());
+    }
     // This may take long. The health check says meanwhile that the node starts, so nobody kills it.
-    tokio::task::block_in_place(|| disk.upgrade(settings.node, protocols))?;
+    tokio::task::block_in_place(|| disk.upgrade(settings.node))?;
     let generation = disk.state.next_generation(unix_ms())?;
     let known = disk.state.peers()?;
     let notes = take_notes(&settings, &disk.state, generation)?;
@@ -218,7 +224,6 @@ pub async fn run(
     let config = ClientsConfig {
         bind: bind(settings.client_port),
         tls: &tls,
-        protocols,
         room: memory.clients,
         sessions: Some(&http.sessions()),
     };
@@ -325,6 +330,33 @@ pub async fn run(
     done
 }
 
+/// Waits until the folder may be migrated, if an earlier release has written it. Returns `false` if the node is stopped first.
+async fn await_release(
+    settings: &Settings,
+    (disk, tls): (&Disk, &NodeTls),
+    doctor: Doctor,
+    stop: watch::Receiver<Stop>,
+) -> anyhow::Result<bool> {
+    let blank = Core::new(core_config(settings, 0), Streams::default());
+    let Some(members) = disk.earlier_members(blank)? else { return Ok(true) };
+    let known = disk.state.peers()?.into_iter().map(|peer| peer.gossip.to_string());
+    let roll_call = RollCall {
+        bind: SocketAddr::new(settings.bind, settings.gossip_port),
+        client_port: settings.client_port,
+        tls: tls.clone(),
+        members,
+        addresses: known.chain(settings.join.iter().cloned()).collect(),
+    };
+    let told = doctor.clone();
+    let tell = move |advice: String| {
+        tracing::warn!("{advice}");
+        told.set_held_up(Some(advice));
+    };
+    let has_majority = roll_call.await_majority(stop, tell).await;
+    doctor.set_held_up(None);
+    has_majority
+}
+
 /// Runs `work`. If that takes longer than [`SLOW_START`], another thread calls `beside` meanwhile.
 fn beside_slow<W, B: Send>(
     work: impl FnOnce() -> W,
@@ -429,7 +461,6 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         boot: generation,
         log: LogId::default(),
         program: format!("{} ({})", env!("CARGO_PKG_VERSION"), env!("CORTADO_REVISION")),
-        protocols: settings.protocols(),
         replicas: settings.replicas,
         min_copies: settings.min_copies,
         slots: settings.slots,

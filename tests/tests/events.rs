@@ -24,7 +24,6 @@ mod model;
 mod progress;
 mod reload;
 mod retention;
-mod rolling;
 mod status;
 mod views;
 

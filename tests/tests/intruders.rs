@@ -7,8 +7,8 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use cortado_protocol::peer::Hello;
 use cortado_protocol::rights::Role;
-use cortado_protocol::version::{Protocols, Terms};
-use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, PROTOCOL_VERSION, frame};
+use cortado_protocol::version::Terms;
+use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, frame};
 use cortado_transport::{Authority, Issued, Party, Refusal};
 use tests::cluster::{Cluster, Coffee, Shape, job_id, wait_for};
 use tests::forger::Forger;
@@ -125,15 +125,13 @@ async fn misbehave(target: &Target) {
     }
     let hello = |node: &str| {
         let hello = Hello {
-            version: PROTOCOL_VERSION,
             cluster: target.cluster.clone(),
             node: node.parse().unwrap(),
             boot: u64::MAX,
             log: LogId(7),
             seq: 0,
         };
-        let terms =
-            Terms { program: String::new(), protocols: Protocols::ALL, replicas: 3, min_copies: 2 };
+        let terms = Terms { program: String::new(), replicas: 3, min_copies: 2 };
         frame::encode(&hello, &frame::to_postcard(&terms))
     };
     // A greeting that names another node than the certificate.

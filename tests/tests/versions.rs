@@ -1,12 +1,46 @@
-//! Nodes whose version, R or W does not fit, and data folders that a node must not use, and what older clients have made.
+//! Nodes that are upgraded one at a time, nodes whose R or W does not fit, and tokens that an earlier release has made.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use cortado_protocol::access::{AccessRequest, Token};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Role;
-use cortado_protocol::{PROTOCOL_VERSION, Rules};
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
-use tests::cluster::{Cluster, Coffee, Postgres, Shape, job_id, wait_for};
+use tests::cluster::{Cluster, Coffee, Postgres, Released, Shape, job_id, wait_for};
+
+/// The regular files of a node's data folder.
+fn files_of(cluster: &Cluster, node: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+    let entries = std::fs::read_dir(cluster.dir().join(node).join("data")).unwrap();
+    let files = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
+    files.map(|path| (path.clone(), std::fs::read(path).unwrap())).collect()
+}
+
+#[test]
+fn a_node_changes_nothing_until_most_members_run_this_release() {
+    let cluster = Released::unpack("e6832cd/data-partitioned");
+    let before = files_of(&cluster, "node-1");
+    let waits = ["waits for release", "on 1 of node-2, node-3", "restart all nodes"];
+    cluster.local("start").args(&["node-1"]).run().exits(0, &waits);
+    let first = cluster.address("node-1");
+    cluster.cortado(&["nodes", "--connect", &first, "--timeout", "1"]).run().exits(5, &waits);
+    cluster.local("stop").args(&["node-1"]).run().ok();
+    assert!(files_of(&cluster, "node-1") == before);
+
+    let await_alone = |node: &str| {
+        let ask = ["nodes", "--json", "--connect", &cluster.address(node), "--timeout", "30"];
+        assert_eq!(cluster.cortado(&ask).run().ok().json()["answered_by"], node);
+    };
+    ["node-1", "node-2"].into_iter().for_each(|node| cluster.start(node));
+    ["node-1", "node-2"].into_iter().for_each(await_alone);
+    // A migrated node never waits again, and it counts for a member that comes later.
+    ["node-1", "node-2"].into_iter().for_each(|node| cluster.kill(node));
+    for node in ["node-1", "node-3"] {
+        cluster.start(node);
+        await_alone(node);
+    }
+}
 
 /// Waits until node-1 shows a member as ill for this reason, and checks that the member owns no slot.
 fn await_misfit(cluster: &Cluster, name: &str, why: &str) {
@@ -49,29 +83,6 @@ fn a_node_with_another_w_is_named_and_takes_no_roles_until_it_is_mended() {
     cluster.kill("node-4");
     cluster.start("node-4");
     cluster.await_slots("node-1", "node-4");
-}
-
-#[test]
-fn a_node_can_not_fall_behind_the_protocol_in_force() {
-    let (coffee, cluster) = (Coffee::new(Shape::TINY), Cluster::up(4));
-    let job = run_job(&cluster, &coffee, 1);
-    assert_eq!(cluster.json(&["rules", &job])["rules"], Rules::NEWEST.0);
-    let held = || cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "24").run();
-    cluster.kill("node-4");
-    let outdated = cluster.local("start").args(&["node-4"]).env("CORTADO_MAX_PROTOCOL", "23").run();
-    outdated.exits(5, &["finish the upgrade to release 0.2.0", "or stop all nodes"]);
-    // Its data folder has its promise.
-    let needs = format!("needs protocol {PROTOCOL_VERSION}, and max_protocol is 24");
-    held().exits(5, &[&needs, "nothing was changed"]);
-    // With an empty folder it starts, and the others know better.
-    cluster.local("wipe-disk").args(&["node-4"]).run().ok();
-    held().ok();
-    await_misfit(
-        &cluster,
-        "node-4",
-        &format!("it speaks protocol 24, and the cluster {PROTOCOL_VERSION}"),
-    );
-    run_job(&cluster, &coffee, 2);
 }
 
 #[test]

@@ -102,9 +102,10 @@ pub(super) async fn recover(
 async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
     let (mut listed, mut wanted) = (BTreeSet::new(), Vec::new());
     loop {
-        let request = ClientRequest::Catalog(CatalogRequest::List { wanted, known: None });
+        let request =
+            ClientRequest::Catalog(CatalogRequest::Read { wanted, known: None, may_lag: false });
         let objects = match cluster.request(&request).await?.0 {
-            ClientResponse::Objects(Some(all)) => all.objects,
+            ClientResponse::Listing(all) => all.objects.objects,
             other => return Err(unexpected(&other)),
         };
         for (id, content) in

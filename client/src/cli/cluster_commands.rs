@@ -30,8 +30,6 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
     output.show(&report, |report| {
 let tolerance = report.tolerance.as_ref().map(|tolerance| format!("\nthe cluster {}", tolerance.summary)).unwrap_or_default();
 let zones = zones_text(&zones);
-        let protocol = versions.in_force.map(|version| format!(", protocol {version}"));
-        let protocol = protocol.unwrap_or_default();
         let supervisor = match &view.supervisor {
             Some((node, term)) => format!("{node} (term {term})"),
             None => "none, an election is on".into(),
@@ -43,7 +41,7 @@ let zones = zones_text(&zones);
         };
         let overdue = view.overdue.as_ref().map(overdue_text).unwrap_or_default();
         format!(
-            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}{protocol}; seen by {}\nsupervisor: {supervisor}\n{catalog}{zones}{tolerance}{formed}{overdue}",
+            "{}\n{}\ncluster {}, {} slots, fsync on {} of {}; seen by {}\nsupervisor: {supervisor}\n{catalog}{zones}{tolerance}{formed}{overdue}",
             members_table(&view, Some(&versions)),
             reasons(&view),
             view.cluster,
@@ -186,12 +184,12 @@ pub(super) fn members_table(view: &ClusterView, versions: Option<&Versions>) -> 
                 member.jobs.map_or_else(String::new, |jobs| jobs.to_string()),
             ];
             if let Some(terms) = versions.and_then(|versions| versions.of(member.id)) {
-                row.extend([terms.protocols.to_string(), terms.program.clone()]);
+                row.push(terms.program.clone());
             }
             row
         })
         .collect();
-    let head = ["NODE", "STATE", "CLIENTS", "JOBS", "PROTOCOL", "VERSION"];
+    let head = ["NODE", "STATE", "CLIENTS", "JOBS", "VERSION"];
     table(if versions.is_some() { &head } else { &head[..4] }, &[3], rows)
 }
 

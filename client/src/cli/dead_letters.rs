@@ -145,7 +145,9 @@ async fn late_after_deleting(
 ) -> Result<Option<LateTimes>, Error> {
     // The gaps come before the letters, so that a letter which two commands delete at once counts once.
     let gaps = streams::late_gaps(cluster, job).await?;
-    let Some(gaps) = gaps.filter(|gaps| gaps.open().events() > 0) else { return Ok(None) };
+    if gaps.open().events() == 0 {
+        return Ok(None);
+    }
     let filter =
         RowFilter { views: None, letters: ids.iter().copied().collect(), text: text.clone() };
     let (mut deleted_ms, mut staying_ms) = (Vec::new(), Vec::new());

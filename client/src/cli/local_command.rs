@@ -57,7 +57,8 @@ pub(super) async fn run(
         }
         LocalCommand::Start(arguments) => {
             let (folder, node) = open(&arguments)?;
-            let started = local::start(&folder, &node).await?;
+            let (started, waits) = local::start(&folder, &node).await?;
+            waits.iter().for_each(|why| super::output::warn(why));
             done(output, &node, if started { "started" } else { "already running" })
         }
         LocalCommand::Stop(arguments) => {

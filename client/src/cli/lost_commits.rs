@@ -48,9 +48,6 @@ impl LostCommit {
 
 /// Those of all running streams. It warns of a stream that does not tell all of them.
 pub(super) async fn list(cluster: &Cluster) -> Result<Vec<LostCommit>, Error> {
-    if !views::has_protocol_25(cluster).await? {
-        return Ok(Vec::new());
-    }
     let read = CatalogRequest::Read { wanted: Vec::new(), known: None, may_lag: false };
     let listing = match cluster.request(&ClientRequest::Catalog(read)).await?.0 {
         ClientResponse::Listing(listing) => listing,

@@ -33,7 +33,7 @@ impl Revocations {
         Ok(Self { file, register: register.clone() })
     }
 
-    /// Bars the certificates in the tail of a node's view; returns whether any is new. Older nodes send none.
+    /// Bars the certificates in the tail of a node's view; returns whether any is new.
     pub(super) fn learn(&self, tail: &[u8]) -> bool {
         let (_, mut new): (Versions, Vec<u64>) = frame::first_of_postcard(tail).unwrap_or_default();
         new.retain(|fingerprint| !self.has(*fingerprint));

@@ -175,23 +175,27 @@ pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
     start_from(&folder, if runs { nodes } else { 0 }).await
 }
 
-/// Starts one node and waits until it answers; returns whether it was started.
+/// Starts one node and waits until it answers; returns whether it was started, and what it waits for before it serves.
 ///
 /// # Errors
 /// Like [`up`].
-pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<bool, Error> {
+pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<(bool, Option<String>), Error> {
     let started = node.start()?;
     let cluster = Cluster::from_folder(folder.path())?;
     let deadline = (Instant::now(), time_for(1));
-    while let Err(why) = cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await
-    {
+    loop {
+        let why = match cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await
+        {
+            Ok((ClientResponse::Error(waits), _)) => return Ok((started, Some(waits.message))),
+            Ok(_) => return Ok((started, None)),
+            Err(why) => why,
+        };
         if why.is_refusal() {
             return Err(Error::Unreachable(format!("{} has started, but {why}", node.name())));
         }
         give_up(deadline, std::slice::from_ref(node), "does not answer")?;
         tokio::time::sleep(ASK_EVERY).await;
     }
-    Ok(started)
 }
 
 /// Time limit for the start of this number of nodes.

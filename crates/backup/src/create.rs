@@ -84,8 +84,7 @@ impl Copier<'_> {
                 .warn(&format!("this backup may lack the newest rows of cortado_changes: {error}"));
         }
         let mut index = self.copy_in_rounds(session, selection).await?;
-        // It only rises, so no entry that was read before needs a newer one.
-        index.protocol = cortado_sdk::requests::protocol(self.cluster).await?;
+        index.protocol = cortado_protocol::PROTOCOL_VERSION;
         if index.items().is_empty() && !before.is_empty() {
             return Err(Error::conflict(format!(
                 "this backup would be empty, and the last one has {}; restore that one first, or name another target",

@@ -61,13 +61,6 @@ pub async fn restore(
         watcher.warn(&format!("backup {id} was made with --only or --except; --backup ID --skip-existing adds the objects of another one"));
     }
     let (objects, names) = session.pin().await?;
-    let in_force = requests::protocol(cluster).await?;
-    if in_force < index.protocol {
-        return Err(Error::conflict(format!(
-            "backup {id} needs protocol {}, and the cluster has {in_force} in force, so nothing was restored; finish the upgrade (see `cortado nodes`)",
-            index.protocol
-        )));
-    }
     let existing = Vec::from_iter(
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item)),
     );

@@ -69,7 +69,7 @@ pub enum Change {
     },
     /// Replaces a map with a lower epoch. Of two successors of one map, only the first has an effect.
     Map(Box<MemberMap>),
-    /// A transaction over tables and streams ends. This change and the next ones need protocol 25.
+    /// A transaction over tables and streams ends.
     Transact {
         /// Its changes.
         transaction: Box<Transaction>,

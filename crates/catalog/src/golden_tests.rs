@@ -296,67 +296,6 @@ fn a_released_file_opens_whole() {
     golden.check();
 }
 
-#[test]
-fn messages_keep_their_bytes() {
-    let mut golden = Golden::new(Format::Protocol, "catalog");
-    let log = Some(Held { epoch: EPOCH, last: AT, configs: vec![snapshot().config] });
-    let report = Box::new(Report {
-        voter_id: VoterId(1),
-        promised: BALLOT,
-        is_copy: true,
-        has_parts: false,
-        made_for: 2,
-        members: 3,
-        log,
-    });
-    let released = Released {
-        named: [(JobId(1), table("a"))].into(),
-        done: [JobId(2)].into(),
-        deleted: [JobId(3)].into(),
-        names: names(),
-    };
-    for message in [
-        Message::Hello,
-        Message::Snapshot(snapshot().into()),
-        Message::Founding(Founding::Probe(1)),
-        Message::Founding(Founding::Probed(
-            1,
-            Report { is_copy: false, has_parts: true, ..*report.clone() }.into(),
-        )),
-        Message::Founding(Founding::Prepare(BALLOT)),
-        Message::Founding(Founding::Promised(report, released)),
-        Message::Founding(Founding::Begin {
-            ballot: BALLOT,
-            voters: [VoterId(1)].into(),
-            adopted: snapshot().state.into(),
-            may_lack: true,
-        }),
-        Message::Raft(Raft::RequestVote { term: 9, last: AT }),
-        Message::Raft(Raft::Vote { term: 9, candidate: VoterId(2), is_granted: true }),
-        Message::Raft(Raft::Append { term: 9, commit: 2, after: AT, entries: entries() }),
-        Message::Raft(Raft::Appended { term: 9, last: AT }),
-        Message::PreVote(AT),
-        Message::WouldVote,
-        Message::Ask { id: 1, changes: changes() },
-        Message::Answer { id: 1, index: 2 },
-        Message::Confirm { term: 9, round: 2 },
-        Message::Confirmed { term: 9, round: 2 },
-        Message::Lag(Some(crate::Lag::Behind)),
-        Message::Lag(Some(crate::Lag::Diverged)),
-        Message::Lag(None),
-        Message::Read { id: 1, term: 9 },
-        Message::Synced(crate::message::Synced { voter: VoterId(2), last: AT, answers: Some(1) }),
-    ] {
-        golden.value(
-            "Envelope",
-            &Envelope { voter_id: VoterId(7), epoch: Some(EPOCH), is_in_force: true, message },
-        );
-    }
-    details(&mut golden);
-    outboxes(&mut golden);
-    golden.check();
-}
-
 fn member_map() -> MemberMap {
     let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
     let current = Topology { out: ["b".parse().expect("a name")].into(), zones };

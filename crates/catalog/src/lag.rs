@@ -24,7 +24,7 @@ impl LagReports {
     /// Reports a change of this node's lag, and repeats that while it lags.
     pub(crate) fn tell(&mut self, view: &View, lag: Option<Lag>, out: &mut Outgoing) {
         let (last, at) = self.sent;
-        if view.has_protocol_25() && (lag != last || lag.is_some() && view.now >= at + REPEAT) {
+        if lag != last || lag.is_some() && view.now >= at + REPEAT {
             self.sent = (lag, view.now);
             out.extend(view.reachable.iter().map(|node| (*node, Message::Lag(lag))));
         }

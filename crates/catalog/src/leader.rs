@@ -117,7 +117,7 @@ impl Leader {
         let [config] = &log.configs()[..] else { return };
         let is_one_of_three =
             config.voters.len() == 3 && config.next.is_empty() && config.votes(log.voter_id());
-        if !is_one_of_three || view.needed() > 2 || !view.has_protocol_25() {
+        if !is_one_of_three || view.needed() > 2 {
             return;
         }
         for &voter in config.voters.iter().filter(|voter| **voter != log.voter_id()) {

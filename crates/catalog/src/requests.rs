@@ -88,7 +88,7 @@ impl Requests {
             question.sent = Some((leader, view.now));
             let (id, changes) =
                 (question.id, Vec::from_iter(question.batch.values().flatten().cloned()));
-            let is_read = changes.is_empty() && view.has_protocol_25();
+            let is_read = changes.is_empty();
             out.push((
                 leader,
                 if is_read { Message::Read { id, term } } else { Message::Ask { id, changes } },

@@ -30,16 +30,9 @@ pub struct View {
     pub has_parts: bool,
     /// The disks that have a change before it takes effect (W).
     pub min_copies: usize,
-    /// The protocol in force.
-    pub protocol: u32,
 }
 
 impl View {
-    /// Whether all members read `Lag`, `Read` and `Synced`.
-    pub(crate) const fn has_protocol_25(&self) -> bool {
-        self.protocol >= 25
-    }
-
     /// The disks that a change needs.
     pub(crate) fn needed(&self) -> usize {
         self.min_copies.min(self.members.len()).max(1)

@@ -179,7 +179,7 @@ impl Stream {
         let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
         let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
-        let to = facts.has_protocol_25().then_some(Destination::Parts(step.names));
+        let to = Some(Destination::Parts(step.names));
         let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(SLICE));
         round.turns.clone_from(turns);
         None

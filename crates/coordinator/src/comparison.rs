@@ -73,8 +73,8 @@ struct Round {
 }
 
 /// Whether members compare their copies at all.
-fn is_in_force(facts: &Facts) -> bool {
-    facts.has_protocol_25() && facts.config.planted != Some(PlantedBug::TrustOwnCopy)
+fn compares(facts: &Facts) -> bool {
+    facts.config.planted != Some(PlantedBug::TrustOwnCopy)
 }
 
 /// All that this node has of the entries whose numbers are chosen by counting.
@@ -98,13 +98,13 @@ impl Comparison {
             || self.round.as_ref().is_some_and(|round| round.is_awaited)
             || !self.suspects.is_empty()
             || self.disputes.values().any(|dispute| dispute.holds_up);
-        !waits || !is_in_force(facts)
+        !waits || !compares(facts)
     }
 
     /// Whether so few members answer that their copy of a batch may be one that was never acknowledged.
     pub(super) fn lacks_witnesses(&self, facts: &Facts) -> bool {
         let heard = || self.members.difference(&self.late).copied();
-        is_in_force(facts) && !facts.suffice(heard()) && !facts.are_read_quorum(&heard().collect())
+        compares(facts) && !facts.suffice(heard()) && !facts.are_read_quorum(&heard().collect())
     }
 
     fn has_newcomers(&self, facts: &Facts) -> bool {
@@ -113,8 +113,7 @@ impl Comparison {
 
     /// Whether this node's copy of an entry is known to be the one that counts.
     pub(super) fn has_checked(&self, facts: &Facts, edge: Edge, number: u64) -> bool {
-        self.checked.get(&edge).is_some_and(|numbers| numbers.contains(number))
-            || !is_in_force(facts)
+        self.checked.get(&edge).is_some_and(|numbers| numbers.contains(number)) || !compares(facts)
     }
 
     /// W disks have confirmed these entries to their sender.
@@ -202,7 +201,7 @@ impl Comparison {
         job: JobId,
         included: Option<&Cut>,
     ) {
-        if !is_in_force(facts) {
+        if !compares(facts) {
             return;
         }
         let is_there = |node: &NodeId| facts.members.is_reachable(*node);

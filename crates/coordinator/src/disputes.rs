@@ -51,7 +51,8 @@ impl Streams {
         }
         match self.comparison_of(facts, job) {
             Some(comparison) => comparison.doubt_of_batches(facts, job),
-            None => (facts.is_running_stream(job) && facts.has_protocol_25())
+            None => facts
+                .is_running_stream(job)
                 .then(|| "the stream's coordinator has just begun".to_owned()),
         }
     }

@@ -41,15 +41,9 @@ impl Stream {
     /// The entry of an acknowledgement. One of more than there is would hide the gaps that are still to come.
     pub(super) fn acknowledge(
         &self,
-        facts: &Facts,
         log: &StreamLog,
         gaps: Acknowledgement,
     ) -> Result<JobEntry, ClientError> {
-        if !facts.has_protocol_25() {
-            return Err(ClientError::bad_input(
-                "warnings can be acknowledged once all nodes are upgraded",
-            ));
-        }
         let (late, views) = self.gaps(log)?;
         let exist = match &gaps {
             Acknowledgement::Late(some) => some.without(&late.all).spans().is_empty(),

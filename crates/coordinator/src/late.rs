@@ -18,9 +18,7 @@ impl Stream {
         // The meta slot of a part has the names of its publishers.
         let slots = if late.edge.is_part() { self.slots.or(SlotSet::META) } else { self.slots };
         let last_window = late.batches.iter().flat_map(|batch| &batch.windows).max();
-        let before_ms = last_window
-            .filter(|_| facts.has_protocol_25())
-            .map(|start| self.plan.end_of((0, *start)));
+        let before_ms = last_window.map(|start| self.plan.end_of((0, *start)));
         let mut slots = Box::new(SlotRound::events_before(slots, late.edge, &numbers, before_ms));
         slots.ask(facts, out, job);
         self.step = Step::Fold { slots, then: Folded::Late(late) };

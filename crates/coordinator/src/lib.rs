@@ -199,12 +199,6 @@ impl Streams {
     pub(crate) fn appended(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         if let Some(stream) = self.all.get_mut(&key.job) {
             stream.gathering.progressed(facts.now);
-            // Nothing of a statement is read before its end, but it is alive.
-            if let Some(source) = stream.state.sources.get_mut(&key.edge)
-                && key.edge.is_lane()
-            {
-                source.heard_at = facts.now;
-            }
             let is_read = || {
                 stream.committed.has(&stream.state, key.edge, key.number)
                     || facts.seal(key.job, key.edge).is_some()

@@ -34,7 +34,7 @@ pub(super) fn exists(log: &StreamLog) -> bool {
     publishers(log).next().is_some()
 }
 
-/// Checks that the publisher of a lane or of the outbox may open. The outbox follows all lanes.
+/// Checks that a publisher may open. The outbox follows the lanes that an earlier release has left.
 pub(super) fn check_opening(
     facts: &Facts,
     job: JobId,
@@ -42,10 +42,8 @@ pub(super) fn check_opening(
     new: &Publisher,
 ) -> Result<(), ClientError> {
     let log = facts.jobs[job].stream();
-    if new.edge().is_lane() && exists(log) {
-        return Err(ClientError::bad_input(
-            "this stream's statements commit in the catalog: update the program cortado",
-        ));
+    if new.edge().is_lane() {
+        return Err(ClientError::bad_input("this name of a publisher is reserved"));
     }
     if !new.edge().is_outbox() {
         return Ok(());
@@ -53,7 +51,7 @@ pub(super) fn check_opening(
     let is_open = |lane: &Publisher| {
         lane.edge().is_lane() && !state.is_some_and(|state| state.has_ended(lane))
     };
-    if !facts.has_protocol_25() || log.publishers.values().any(is_open) {
+    if log.publishers.values().any(is_open) {
         return Err(ClientError::unavailable(
             "a statement from before the upgrade may still be open",
         ));

@@ -399,7 +399,7 @@ fn put(
     if set != next {
         return Err(ClientError::conflict(format!("the next schema set is {next}")).into());
     }
-    facts.admits(rules)?;
+    rules.check()?;
     // The plan may have keys that earlier rules do not know.
     let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
     // A client of an earlier release must not undo an upgrade.

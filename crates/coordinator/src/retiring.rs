@@ -27,7 +27,6 @@ impl Stream {
         // A backfill or a statement may have opened since the attempt began. The promises name them all.
         let is_held = self.retiring.is_some()
             && self.has_free_ballots()
-            && facts.config.planted != Some(PlantedBug::RetireUnderStatement)
             && (self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some()
                 || lacks_catalog(facts, log.stream()));
         let Some(retiring) = &mut self.retiring else { return false };
@@ -127,7 +126,6 @@ impl Stream {
         };
         promised > gone
             && !only_compacts
-            && facts.config.planted != Some(PlantedBug::RetireUnderStatement)
             && self.state.publishers(facts.jobs[job].stream()).any(is_open)
     }
 

@@ -17,7 +17,6 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, frame};
-use cortado_stream::statement::WITHDRAWAL;
 
 use super::events::Reads;
 use super::promises::Sealing;
@@ -176,9 +175,8 @@ impl Stream {
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
         if edge.is_lane() && !source.ended && source.read == 0 {
-            let batches = facts.ledger.edge(job, edge);
-            let is_withdrawn = batches.is_some_and(|batches| batches.meta().contains(WITHDRAWAL));
-            return is_withdrawn || silent_ms >= STATEMENT_SILENCE_MS;
+            // No client of this release can go on with it.
+            return silent_ms >= STATEMENT_SILENCE_MS;
         }
         if silent_ms < self.plan.idle_ms().unsigned_abs() {
             return false;

@@ -274,17 +274,15 @@ impl Maintenance<'_> {
             }
         }
         let had_shards = manifest.shards > 0;
-        if had_shards || self.facts.has_protocol_25() {
-            let first_key = |view| query(log, view).map_or(FirstKey::Absent, View::first_key);
-            manifest.reshard(
-                self.stream.slots.len() as u8,
-                first_key,
-                &self.stream.plan,
-                state.until_ms(),
-            );
-            // The merges that the stream's compaction counts on have given way.
-            state.compacting.take_if(|_| !had_shards);
-        }
+        let first_key = |view| query(log, view).map_or(FirstKey::Absent, View::first_key);
+        manifest.reshard(
+            self.stream.slots.len() as u8,
+            first_key,
+            &self.stream.plan,
+            state.until_ms(),
+        );
+        // The merges that the stream's compaction counts on have given way.
+        state.compacting.take_if(|_| !had_shards);
         if !had_shards && manifest.shards > 0 && manifest.live_runs().next().is_some() {
             tracing::info!(job = %self.job, manifest.shards, "the views have got shards");
             self.insist_on_save();

@@ -124,7 +124,7 @@ fn the_published_rows_of_a_quiet_stream_merge_into_few_parts() {
 
 fn list(node: &mut Node) -> Objects {
     match node.ask(ClientRequest::Catalog(CatalogRequest::LIST)) {
-        ClientResponse::Objects(Some(objects)) => objects,
+        ClientResponse::Listing(listing) => listing.objects,
         other => panic!("{other:?}"),
     }
 }
@@ -188,8 +188,9 @@ fn merge(node: &mut Node, table: JobId) {
     let edits = vec![Edit { object: table, truncates: true, ..Edit::default() }];
     let commit =
         Commit { id: version, snapshot: version, sent_after: version, edits, ..Commit::default() };
-    let verdict = node.ask(ClientRequest::Catalog(CatalogRequest::Commit(commit.into())));
-    assert!(matches!(verdict, ClientResponse::Verdict(Verdict::Committed)), "{verdict:?}");
+    let verdict =
+        node.ask(ClientRequest::Catalog(CatalogRequest::Transact(Box::new(commit.into()))));
+    assert!(matches!(verdict, ClientResponse::Decided(Verdict::Committed, _)), "{verdict:?}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_protocol::client::ClientError;
 use cortado_protocol::topology::Zone;
-use cortado_protocol::version::{Protocols, Terms};
+use cortado_protocol::version::Terms;
 use cortado_protocol::{LogId, NodeId};
 use cortado_stream::{Destinations, Webhook};
 
@@ -24,8 +24,6 @@ pub struct Config {
     pub log: LogId,
     /// Version and revision of the program, for people.
     pub program: String,
-    /// The versions of the protocol that this node speaks. Its data folder admits no program that speaks less.
-    pub protocols: Protocols,
     /// Copies aimed at (R).
     pub replicas: u8,
     /// Copies needed before an acknowledgement (W).
@@ -80,7 +78,7 @@ impl Config {
     #[must_use]
     pub fn terms(&self) -> Terms {
         let Self { protocols, replicas, min_copies, .. } = *self;
-        Terms { program: self.program.clone(), protocols, replicas, min_copies }
+        Terms { program: self.program.clone(), replicas, min_copies }
     }
 }
 
@@ -133,15 +131,11 @@ pub enum PlantedBug {
     EarlyOut,
     /// Read a stream's batches without comparing the members' copies.
     TrustOwnCopy,
-    /// Use a lane that the coordinator lists, although its opening is not durable.
-    TrustListedLane,
-    /// Finish a retirement that has begun, although a statement has opened a lane since.
-    RetireUnderStatement,
 }
 
 impl PlantedBug {
     /// All planted faults.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 23] = [
         Self::AcknowledgeBeforeFsync,
         Self::SkipDuplicateCheck,
         Self::ForgetHandoff,
@@ -165,7 +159,5 @@ impl PlantedBug {
         Self::JoinEarlierRound,
         Self::EarlyOut,
         Self::TrustOwnCopy,
-        Self::TrustListedLane,
-        Self::RetireUnderStatement,
     ];
 }

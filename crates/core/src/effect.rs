@@ -153,8 +153,6 @@ pub enum StateFile {
     /// What earlier processes of this node died of, until it is in the jobs' logs. At the start the
     /// shell adds the end of the last process.
     Crashes,
-    /// The version of the protocol that is in force for good.
-    Protocol,
     /// How far the disks of this node and of its peers have come.
     Marks,
     /// Which members count, and their zones.
@@ -174,7 +172,6 @@ impl StateFile {
             Self::Retention,
             Self::Access,
             Self::Crashes,
-            Self::Protocol,
             Self::Marks,
             Self::Map,
             Self::Catalog,
@@ -206,7 +203,6 @@ impl StateFile {
             Self::Retention => "retention",
             Self::Access => "access",
             Self::Crashes => "crashes",
-            Self::Protocol => "protocol",
             Self::Marks => "marks",
             Self::Map => "member-map",
             Self::Catalog => "catalog",

@@ -10,14 +10,14 @@ use std::time::Duration;
 use cortado_catalog::{Change, Replica, State};
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
-use cortado_protocol::client::{ClientError, ErrorKind, TableCoverage};
+use cortado_protocol::client::TableCoverage;
 use cortado_protocol::limits::{BATCHES_PER_ANSWER, SLOTS};
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::table::LoadId;
 use cortado_protocol::topology::{MemberMap, Zones};
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, Rules, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, SlotSet};
 
 use crate::cluster::absence::Absence;
 use crate::cluster::agreement::Agreement;
@@ -72,6 +72,8 @@ pub struct Facts {
     pub retention: Retention,
     /// Tokens and revocations.
     pub(crate) access: Access,
+    /// Whether a client or a peer has asked for the catalog.
+    pub(crate) is_catalog_wanted: bool,
 }
 
 impl Facts {
@@ -98,6 +100,7 @@ impl Facts {
             plans: PlanCache::default(),
             retention: Retention::default(),
             access: Access::default(),
+            is_catalog_wanted: false,
             config,
         }
     }
@@ -136,37 +139,15 @@ impl Facts {
         members
     }
 
-    /// The newest version of the protocol that all members have promised to speak, if each has been heard.
-    pub fn in_force(&self) -> Option<u32> {
-        let is_whole = self.roster.size() >= self.expected_members();
-        let promised = self.agreement.promised_by(self.roster.known()).filter(|_| is_whole);
-        promised
-            .filter(|version| *version >= self.config.protocols.oldest)
-            .max(self.agreement.fixed())
+    /// Whether the roster is whole, and each of its members has greeted this node.
+    pub(crate) fn has_heard_all(&self) -> bool {
+        self.roster.size() >= self.expected_members()
+            && self.roster.known().all(|node| self.agreement.terms(node).is_some())
     }
 
-    /// The newest version of the protocol whose messages and records may be used.
-    pub(crate) fn protocol(&self) -> u32 {
-        self.in_force().unwrap_or(self.config.protocols.oldest)
-    }
-
-    /// Checks whether a new job or schema set may have these rules.
-    ///
-    /// # Errors
-    /// If not every member is known to have them.
-    pub fn admits(&self, rules: Rules) -> Result<(), ClientError> {
-        let newest = Rules::of_protocol(self.protocol());
-        if (Rules::V1..=newest).contains(&rules) {
-            return Ok(());
-        }
-        // The node that told the client may have heard of the last promise a moment earlier.
-        let may_come = rules > newest && rules <= Rules::of_protocol(self.config.protocols.newest);
-        let kind = if may_come { ErrorKind::Unavailable } else { ErrorKind::BadInput };
-        let message = format!(
-            "rules {rules} are not in force: all members have rules {} to {newest}; see `cortado nodes`",
-            Rules::V1
-        );
-        Err(ClientError::new(kind, message))
+    /// Whether the cluster has a catalog or a job, as far as this node knows.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.catalog.is_in_force() || self.jobs.iter().next().is_some()
     }
 
     /// The owners of a job's slots.
@@ -396,11 +377,6 @@ impl Facts {
     /// Whether the job is a stream that has not ended, as far as this node knows.
     pub fn is_running_stream(&self, job: JobId) -> bool {
         self.jobs.get(job).is_some_and(JobLog::is_running_stream)
-    }
-
-    /// Whether all members know the messages and records of release 0.3.0.
-    pub fn has_protocol_25(&self) -> bool {
-        self.protocol() >= 25
     }
 
     /// The catalog as far as this node has applied it.

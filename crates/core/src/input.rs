@@ -21,9 +21,9 @@ pub enum Input {
     Tick,
     /// The membership changed.
     Members(Members),
-    /// A peer has greeted this node with these terms, or without any. It comes before [`Input::LinkUp`] and
-    /// [`Input::Inbound`]; without terms neither follows.
-    Terms(NodeId, Option<Terms>),
+    /// A peer has greeted this node with these terms. It comes before [`Input::LinkUp`] and
+    /// [`Input::Inbound`].
+    Terms(NodeId, Terms),
     /// This node's link is ready, with the peer's hello.
     LinkUp(Hello),
     /// This node's link broke.
@@ -49,17 +49,6 @@ pub enum Input {
         message: PeerMessage,
         /// Its tail.
         tail: Bytes,
-    },
-    /// A message of a kind that this program does not know arrived on a connection that was welcomed.
-    Unknown {
-        /// The connection.
-        conn: u64,
-        /// The node of its certificate.
-        from: NodeId,
-        /// The message's number.
-        seq: u64,
-        /// The head of its frame.
-        head: Bytes,
     },
     /// A peer's link is gone.
     InboundClosed(u64),

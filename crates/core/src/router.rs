@@ -84,7 +84,6 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod verdicts;
-mod versions;
 mod work;
 
 use restoring::Restoring;
@@ -243,13 +242,7 @@ impl Core {
             Input::Inbound(conn, hello) => self.on_inbound(conn, hello),
             Input::Message { conn, from, seq, message, tail } => {
                 if self.links.expects(conn, from, seq) {
-                    self.on_link_message((from, seq), message, tail);
-                }
-                self.out.effect(Effect::Ack(conn, self.links.expected(from)));
-            }
-            Input::Unknown { conn, from, seq, head } => {
-                if self.links.expects(conn, from, seq) {
-                    self.answer_unknown(from, head);
+                    self.on_message(from, message, tail);
                 }
                 self.out.effect(Effect::Ack(conn, self.links.expected(from)));
             }
@@ -320,9 +313,6 @@ impl Core {
             }
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 self.forwarding.list(&self.facts, &mut self.out, ticket, &asked)
-            }
-            ClientRequest::Loads { .. } => {
-                self.out.reply(ticket, ClientResponse::Error(outdated()))
             }
             // The shell answers these itself.
             ClientRequest::Upload(_)

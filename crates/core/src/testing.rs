@@ -12,7 +12,6 @@ use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
 use cortado_protocol::peer::{Hello, StreamNeeds};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Floors, StreamRequest};
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
 #[cfg(test)]
 use cortado_protocol::{job::BatchHeader, peer::PeerMessage};
@@ -62,7 +61,6 @@ pub fn config(name: &str, boot: u64) -> Config {
         rereplicate_after: Duration::from_secs(60),
         memory: Budget::of(1 << 30, 1),
         program: String::new(),
-        protocols: Protocols::ALL,
         job_ttl: Duration::from_secs(3600),
         streams: StreamLimits::default(),
         planted: None,
@@ -84,7 +82,7 @@ pub fn facts_of(names: &[&str]) -> Facts {
 #[must_use]
 pub fn hello(peer: &str, log: u128) -> Hello {
     let (cluster, node) = ("c".to_owned(), node(peer));
-    Hello { version: PROTOCOL_VERSION, cluster, node, boot: 1, log: LogId(log), seq: 0 }
+    Hello { cluster, node, boot: 1, log: LogId(log), seq: 0 }
 }
 
 /// The head of the first batch of the first table.

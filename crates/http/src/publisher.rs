@@ -28,8 +28,6 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const BATCH_TIME: Duration = Duration::from_secs(40);
 /// How long a batch waits at a stream that takes no events. Meanwhile the mapper asks whether that still holds.
 const HELD_TIME: Duration = Duration::from_millis(500);
-/// How long an answer waits for the coordinator to say whether the stream was cancelled.
-const CONFIRM_TIME: Duration = Duration::from_millis(250);
 /// Shortest and longest pause before a batch is sent again.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 /// Checking so many bytes of events takes less time than the way to another thread.
@@ -59,17 +57,6 @@ pub(crate) struct StreamPort {
     pub(crate) job: JobId,
 }
 
-impl StreamPort {
-    /// Whether the coordinator says at once that the stream was cancelled.
-    async fn is_cancelled(&self) -> bool {
-        let ask = self.inside.ask(ClientRequest::Status { job: self.job, wait_ms: 0 });
-        match timeout(CONFIRM_TIME, ask).await {
-            Ok(Ok((ClientResponse::Status(status), _))) => status.state == JobState::Cancelled,
-            _ => false,
-        }
-    }
-}
-
 impl Port for StreamPort {
     fn job(&self) -> JobId {
         self.job
@@ -81,10 +68,6 @@ impl Port for StreamPort {
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
         self.inside.ask(ClientRequest::Stream(self.job, request)).await
-    }
-
-    async fn has_protocol_25(&self) -> bool {
-        cortado_sdk::views::has_protocol_25(&self.inside).await.unwrap_or(false)
     }
 
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
@@ -245,20 +228,9 @@ impl Publisher {
         Err(Refused::new(StatusCode::CONFLICT, "the stream was stopped: it takes no more events"))
     }
 
-    /// Sends the batches of requests. A node of protocol 24 still takes batches for a moment after its stream was cancelled,
-    /// when the name may belong to a new stream already. So the coordinator of such a cluster is asked meanwhile.
+    /// Sends the batches of requests.
     async fn publish(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         self.look().await?;
-        if self.live.has_protocol_25() {
-            return self.send(batches).await;
-        }
-        let port = self.port.clone();
-        let (sent, is_cancelled) = tokio::join!(self.send(batches), port.is_cancelled());
-        let message = "the stream was cancelled: it takes no more events";
-        if is_cancelled { Err(Refused::new(StatusCode::CONFLICT, message)) } else { sent }
-    }
-
-    async fn send(&mut self, batches: &[Events]) -> Result<Vec<Stored>, Refused> {
         let mut all = Vec::with_capacity(batches.len());
         for events in batches {
             let late = |_| Err(ClientError::unavailable("no outcome in time"));

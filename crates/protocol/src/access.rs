@@ -59,8 +59,8 @@ impl ScramKeys {
 /// An admin's request about this list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessRequest {
-    /// Asks for all tokens. Answered by [`crate::client::ClientResponse::Access`], with the streams of publishers
-    /// as tail (postcard, [`Scopes`]).
+    /// Asks for all tokens. Answered by [`crate::client::ClientResponse::Access`], with their [`Scopes`] and
+    /// [`Expiries`] as tail.
     List,
     /// Adds a token. Answered by [`crate::client::ClientResponse::Accepted`] once enough members have it on
     /// disk.
@@ -78,9 +78,6 @@ pub enum AccessRequest {
     /// streams, and any other role has keys.
     #[doc(hidden)]
     AddExpiring(Token, Vec<String>, Option<ScramKeys>, u64),
-    /// Like [`AccessRequest::List`], but the tail has [`Scopes`] and [`Expiries`].
-    #[doc(hidden)]
-    ListExpiring,
 }
 
 /// When tokens expire, in milliseconds since the Unix epoch, by their ids.
@@ -123,18 +120,6 @@ impl Access {
     pub const REVOKED: usize = 10_000;
     /// Most streams of one publisher's token.
     pub const STREAMS: usize = 16;
-
-    /// The first version of the protocol that can carry this list.
-    #[must_use]
-    pub fn since(&self) -> u32 {
-        match (self.scram.is_empty(), self.scopes.is_empty()) {
-            _ if !self.expiries.is_empty() => 25,
-            _ if self.tokens().any(|token| token.role == Role::Member) => 25,
-            (false, _) => 24,
-            (true, false) => 23,
-            (true, true) => 22,
-        }
-    }
 
     /// The streams of all valid tokens with the role publisher.
     #[must_use]
@@ -328,10 +313,10 @@ mod tests {
         let keys = ScramKeys { stored: [1; 32], server: [2; 32] };
         a.add_with_scram(token(1), keys).unwrap();
         assert!(b.join(&crate::frame::from_postcard(&to_postcard(&a)).unwrap()));
-        assert_eq!((b.token(1), b.scram_keys(1), b.since()), (Some(&token(1)), Some(keys), 24));
+        assert_eq!((b.token(1), b.scram_keys(1)), (Some(&token(1)), Some(keys)));
         b.revoke(1).unwrap();
         assert!(a.join(&b));
-        assert_eq!((a.scram_keys(1), a.since(), &a), (None, 22, &b));
+        assert_eq!((a.scram_keys(1), &a), (None, &b));
     }
 
     #[test]
@@ -341,7 +326,7 @@ mod tests {
         a.add_publisher(token(2), vec!["usage".to_owned()]).unwrap();
         (1..4).for_each(|id| a.expire_at(id, 10 * id));
         assert!(b.join(&crate::frame::from_postcard(&to_postcard(&a)).unwrap()));
-        assert_eq!((&b, b.expiries(), b.since()), (&a, &[(1, 10), (2, 20)].into(), 25));
+        assert_eq!((&b, b.expiries()), (&a, &[(1, 10), (2, 20)].into()));
         b.revoke(1).unwrap();
         assert!(a.join(&b));
         assert_eq!((&a, a.expiries()), (&b, &[(2, 20)].into()));

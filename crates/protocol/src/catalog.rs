@@ -28,19 +28,8 @@ use crate::{JobId, NodeId, frame};
 /// A request that any node answers from its own copy of the catalog, once the leader has confirmed that copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CatalogRequest {
-    /// Lists the objects that the caller may see. Answered by
-    /// [`ClientResponse::Objects`](crate::client::ClientResponse::Objects).
-    List {
-        /// These come with their contents, and so do the next ones while the answer is small.
-        wanted: Vec<JobId>,
-        /// The version of a list that the caller has. If that is still the version, the answer is
-        /// [`ClientResponse::Accepted`](crate::client::ClientResponse::Accepted).
-        known: Option<u64>,
-    },
     /// Gives up a load or a resumable statement, unless it is committed.
     Abort(JobId),
-    /// Ends a transaction. Answered by [`ClientResponse::Verdict`](crate::client::ClientResponse::Verdict).
-    Commit(Box<Commit>),
     /// Begins a new epoch among the members that answer, unless they can elect a leader.
     Recover,
     /// Takes or renews a lease.
@@ -50,12 +39,13 @@ pub enum CatalogRequest {
     /// Asks what has become of a load or a resumable statement. Answered by
     /// [`ClientResponse::Fate`](crate::client::ClientResponse::Fate).
     Fate(JobId),
-    /// Like [`CatalogRequest::List`], but answered by [`ClientResponse::Listing`](crate::client::ClientResponse::Listing).
+    /// Lists the objects that the caller may see. Answered by [`ClientResponse::Listing`](crate::client::ClientResponse::Listing).
     #[doc(hidden)]
     Read {
-        /// See [`CatalogRequest::List`].
+        /// These come with their contents, and so do the next ones while the answer is small.
         wanted: Vec<JobId>,
-        /// See [`CatalogRequest::List`]. Otherwise the answer may be [partial](Listing::is_partial).
+        /// The version of a list that the caller has. If that is still the version, the answer is
+        /// [`ClientResponse::Accepted`](crate::client::ClientResponse::Accepted). Otherwise it may be [partial](Listing::is_partial).
         known: Option<u64>,
         /// Whether the node answers at once, without the leader. Its version may then lack the latest commits.
         may_lag: bool,
@@ -73,7 +63,7 @@ pub enum CatalogRequest {
 
 impl CatalogRequest {
     /// The request of a caller that has no list yet.
-    pub const LIST: Self = Self::List { wanted: Vec::new(), known: None };
+    pub const LIST: Self = Self::Read { wanted: Vec::new(), known: None, may_lag: false };
 }
 
 /// Keeps, for a while, the parts that a transaction reads and writes, and the tables that its session has reserved.

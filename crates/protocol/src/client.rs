@@ -19,8 +19,7 @@ use crate::job::{JobSpec, JobStatus, ListedJob};
 use crate::kept::KeptResult;
 use crate::part::BlockRequest;
 use crate::stream::{StreamRequest, StreamResponse};
-use crate::version::Protocols;
-use crate::view::ViewRequest;
+use crate::version::request_tail;
 use crate::{Coverage, JobId, NodeId, Rules, Slot, frame};
 
 /// How long a client waits for an answer, beyond the wait that it asks for. Nodes give up earlier,
@@ -116,7 +115,7 @@ pub enum ClientRequest {
     Stream(JobId, StreamRequest),
     /// A request about tokens and revocations.
     Access(AccessRequest),
-    /// Like [`variant@ClientRequest::Jobs`], but without the progress of the jobs, and so several times as fast. Answered by
+    /// Like [`ClientRequest::Jobs`], but without the progress of the jobs, and so several times as fast. Answered by
     /// [`ClientResponse::JobStates`].
     JobStates {
         /// Only jobs with a larger id.
@@ -127,14 +126,6 @@ pub enum ClientRequest {
     /// Asks for the rules of a job, or of a stream's newest schema set. Answered by
     /// [`ClientResponse::Rules`].
     Rules(JobId),
-    /// Asks for the loads of stored tables ([`crate::table`]), in pages like [`ClientRequest::JobStates`]. Answered by
-    /// [`ClientResponse::JobStates`], or with [`ErrorKind::Unavailable`] if the list might be incomplete.
-    Loads {
-        /// Only the loads of the table with this name.
-        table: Option<String>,
-        /// Only loads with a larger id.
-        after: Option<JobId>,
-    },
     /// Asks what the stages of a recent job have done. Answered by [`ClientResponse::Profile`].
     Profile(JobId),
     /// Reads or changes the catalog. Answered by [`ClientResponse::Accepted`], unless the request says otherwise.
@@ -155,11 +146,6 @@ pub enum ClientRequest {
 }
 
 impl ClientRequest {
-    /// The request for all jobs, as programs write it that know no pages. A node answers with the
-    /// first page, since no job has the id 0; the client library fetches the other pages.
-    #[expect(non_upper_case_globals, reason = "it stands for a variant without fields")]
-    pub const Jobs: Self = Self::Jobs { after: Some(JobId(0)) };
-
     /// The request that submits a job, in the oldest form that can name its rules.
     #[must_use]
     pub fn submit(rules: Rules, spec: JobSpec) -> Self {
@@ -169,71 +155,7 @@ impl ClientRequest {
     /// The request's frame, which also says which versions this program speaks.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        frame::encode(self, &frame::to_postcard(&Protocols::ALL))
-    }
-
-    /// The version of the protocol that brought this kind of request, and the kinds of its answers.
-    #[must_use]
-    pub const fn since(&self) -> u32 {
-        match self {
-            Self::Stream(
-                _,
-                StreamRequest::View(
-                    ViewRequest::Current(_)
-                    | ViewRequest::Gaps
-                    | ViewRequest::Acknowledge(_)
-                    | ViewRequest::PageOfColumns(..)
-                    | ViewRequest::UnfilteredPageOfColumns(..)
-                    | ViewRequest::SnapshotForKeys { .. }
-                    | ViewRequest::Shards(_)
-                    | ViewRequest::Workers,
-                ),
-            )
-            | Self::Stream(_, StreamRequest::Outbox(_) | StreamRequest::OpenBulk(_))
-            | Self::Access(AccessRequest::AddExpiring(..) | AccessRequest::ListExpiring)
-            | Self::Session
-            | Self::Catalog(
-                CatalogRequest::Read { .. }
-                | CatalogRequest::Transact(_)
-                | CatalogRequest::Note(_)
-                | CatalogRequest::Notes(_),
-            ) => 25,
-            Self::Catalog(_)
-            | Self::Blocks(_)
-            | Self::Keep(_)
-            | Self::Discard(_)
-            | Self::Entries(_)
-            | Self::Restore(..)
-            | Self::Access(AccessRequest::AddWithScram(..))
-            | Self::Stream(
-                _,
-                StreamRequest::View(
-                    ViewRequest::Options(_)
-                    | ViewRequest::Alter(..)
-                    | ViewRequest::Replace(..)
-                    | ViewRequest::UnfilteredPage(_),
-                )
-                | StreamRequest::Parts
-                | StreamRequest::Part(..)
-                | StreamRequest::Vacuum(_)
-                | StreamRequest::Image
-                | StreamRequest::Rename(_),
-            ) => 24,
-            Self::SubmitUnder(..)
-            | Self::Rules(_)
-            | Self::Loads { .. }
-            | Self::Profile(_)
-            | Self::Access(AccessRequest::AddPublisher(..))
-            | Self::Stream(
-                _,
-                StreamRequest::PutSchemasUnder { .. }
-                | StreamRequest::SchemaSet(_)
-                | StreamRequest::Resume
-                | StreamRequest::View(_),
-            ) => 23,
-
-            _ => 22,
-        }
+        frame::encode(self, &request_tail())
     }
 
     /// The job that the request is about.
@@ -260,7 +182,6 @@ impl ClientRequest {
             | Self::Session
             | Self::Jobs { .. }
             | Self::JobStates { .. }
-            | Self::Loads { .. }
             | Self::Ring
             | Self::Log { .. }
             | Self::Chaos(_)
@@ -287,7 +208,7 @@ pub enum ClientResponse {
     /// To [`ClientRequest::Coverage`]: the first [`crate::limits::BATCHES_PER_ANSWER`] batches from
     /// the requested number on.
     Coverage(TableCoverage),
-    /// To [`variant@ClientRequest::Jobs`].
+    /// To [`ClientRequest::Jobs`].
     Jobs(Vec<JobStatus>),
     /// To [`ClientRequest::Result`]; the bytes are the frame's tail.
     Chunk,
@@ -310,17 +231,13 @@ pub enum ClientResponse {
     Stream(StreamResponse),
     /// To [`AccessRequest::List`]: the tokens, without their hashes.
     Access(Vec<Token>),
-    /// To [`ClientRequest::JobStates`] and [`ClientRequest::Loads`].
+    /// To [`ClientRequest::JobStates`] .
     JobStates(Vec<ListedJob>),
     /// To [`ClientRequest::Rules`].
     Rules(Rules),
     /// To [`ClientRequest::Profile`]: the stages in their order. Empty if the job's coordinator has not computed
     /// them, or does not remember them.
     Profile(Vec<StageProfile>),
-    /// To [`CatalogRequest::List`]; `None` while [`ClientRequest::Loads`] lists the tables.
-    Objects(Option<Objects>),
-    /// To [`CatalogRequest::Commit`].
-    Verdict(Verdict),
     /// To [`CatalogRequest::Fate`].
     Fate(Fate),
     /// The catalog at one moment.

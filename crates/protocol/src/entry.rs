@@ -82,7 +82,8 @@ impl Edge {
         Self(PUBLISHER | generation << NAME_BITS | hash)
     }
 
-    /// So many SQL statements can write to a stream at once. Lane 0 has all corrections.
+    /// The names of publishers that are reserved for SQL statements. The last one has the outbox. Release 0.2.0 has
+    /// stored each statement as a generation of one of these *lanes*, and all corrections in lane 0.
     pub const LANES: u64 = 64;
 
     /// The name of the publisher that sends the statements of a lane.
@@ -104,7 +105,7 @@ impl Edge {
             && matches!(self.generation(), Some(Self::FIRST_OUTBOX..))
     }
 
-    /// Whether it is the edge of one SQL statement under protocol 24. Its batch 0 is sent last, and commits the others.
+    /// Whether it is the edge of one SQL statement of release 0.2.0. Its batch 0 was sent last, and commits the others.
     #[doc(hidden)]
     #[must_use]
     pub const fn is_lane(self) -> bool {

@@ -333,29 +333,6 @@ impl JobEntry {
         }
     }
 
-    /// The version of the protocol that brought this kind of entry.
-    #[must_use]
-    pub const fn since(&self) -> u32 {
-        match self {
-            Self::SpecUnder(..)
-            | Self::SchemasUnder { .. }
-            | Self::Pardon(_)
-            | Self::Claim(_)
-            | Self::Failure(_)
-            | Self::View(..)
-            | Self::DropView(_) => 23,
-            Self::Halt
-            | Self::Successor { .. }
-            | Self::Succeeded(..)
-            | Self::ViewOptions { .. }
-            | Self::Rename(..)
-            | Self::Restored(..)
-            | Self::Resumed => 24,
-            Self::Acknowledged(_) | Self::Verdicts(_) => 25,
-            _ => 22,
-        }
-    }
-
     /// The part of a publisher's edge by which its entries are numbered.
     fn hash_of(edge: Edge) -> u64 {
         // The generations of a lane differ only in their high bits.

@@ -65,11 +65,11 @@ pub use id::{IdError, JobId, LogId, NodeId};
 pub use record::RecordRef;
 pub use rules::Rules;
 pub use slot::{META_SLOT, Slot, SlotSet, home_slot};
-pub use version::{OLDEST_PROTOCOL, PROTOCOL_VERSION};
+pub use version::PROTOCOL_VERSION;
 
 /// ALPN of node-to-node connections that carry data.
-pub const ALPN_PEER: &[u8] = b"cortado-peer/1";
+pub const ALPN_PEER: &[u8] = b"cortado-peer/26";
 /// ALPN of node-to-node connections that carry only membership datagrams.
-pub const ALPN_GOSSIP: &[u8] = b"cortado-gossip/1";
+pub const ALPN_GOSSIP: &[u8] = b"cortado-gossip/26";
 /// ALPN of client-to-node connections.
 pub const ALPN_CLIENT: &[u8] = b"cortado-client/1";

@@ -22,8 +22,6 @@ use crate::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, Rules, Slot, SlotSet
 /// First frame in both directions of a link; the sender's [`crate::version::Terms`] are the tail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The newest version of the protocol that the sender speaks.
-    pub version: u32,
     /// The cluster's name.
     pub cluster: String,
     /// The sender; must be the node of its certificate.
@@ -459,13 +457,7 @@ pub enum PeerMessage {
     },
     /// An empty message. Its acknowledgement shows that the receiver's data link and loop work.
     Ping,
-    /// All members have promised to speak this version of the protocol. Every node with terms reads this
-    /// message, whatever versions it speaks.
-    InForce(u32),
-    /// The sender does not know a message of the receiver; the head of that message's frame is the tail. Every
-    /// node with terms reads this message, too.
-    Unknown,
-    /// A message about the stages of a job. Every node with terms reads it, and [`Work::Stage`] too.
+    /// A message about the stages of a job.  
     Stage(JobId, StageMessage),
     /// From a stream's coordinator, before a query: which batches may have been acknowledged?
     AskHeld {
@@ -485,10 +477,7 @@ pub enum PeerMessage {
         /// Windows that end by this time are retired at the sender.
         retired_ms: Option<i64>,
     },
-    /// Only nodes of protocol 23 sent this, after a loss of data. It keeps the numbers of the later variants.
-    LogInDoubt,
     /// How far the sender's disk has come, and whether the sender is recovering.
-    #[serde(rename = "Standing")] // The name in the golden files.
     DiskStatus(DiskStatus),
     /// From a recovering member to every member, until that answers with [`PeerMessage::Refilled`].
     Refill(RefillRequest),
@@ -620,42 +609,6 @@ pub struct Borrowing {
     pub shards: SlotSet,
     /// The least and the greatest window that is read.
     pub windows: (i64, i64),
-}
-
-impl PeerMessage {
-    /// The version of the protocol that brought this kind of message. It says nothing about the tail.
-    #[must_use]
-    pub fn since(&self) -> u32 {
-        match self {
-            Self::Ask { request, .. } => request.since(),
-            Self::JobIs {
-                admission: Admission::RunningUnder(_) | Admission::Stream(_), ..
-            } => 23,
-            Self::Work { work: Work::Views, .. } | Self::AskHeld { .. } | Self::Held { .. } => 23,
-            Self::LogInDoubt => 23,
-            Self::DiskStatus(_)
-            | Self::Refill(_)
-            | Self::Refilled { .. }
-            | Self::Catalog
-            | Self::Purge { .. }
-            | Self::Purged { .. }
-            | Self::Proved { .. }
-            | Self::Pace { .. } => 24,
-            Self::Compare { .. }
-            | Self::Compared { .. }
-            | Self::Outputs { .. }
-            | Self::Vacant { .. }
-            | Self::Shards(..)
-            | Self::Work { work: Work::Direct | Work::Shards, .. } => 25,
-            Self::Access(access) => access.since(),
-            Self::Keep { fact, .. } => match &**fact {
-                Fact::Access(access) => access.since(),
-                Fact::Forgotten { .. } | Fact::Roster(_) => 22,
-                Fact::Tombstones(_) | Fact::Promises { .. } => 24,
-            },
-            _ => 22,
-        }
-    }
 }
 
 /// A job that holds a place in the queue or wants one.

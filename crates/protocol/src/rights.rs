@@ -155,7 +155,7 @@ impl ClientRequest {
     pub fn right(&self) -> Right {
         match self {
             Self::Cluster | Self::Ring | Self::Log { .. } | Self::Session => Right::Any,
-            Self::Jobs { .. } | Self::JobStates { .. } | Self::Loads { .. } => Right::Any,
+            Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
             // Such a query changes nothing. Its coordinator checks whose it is.
             Self::SubmitUnder(..) | Self::Cancel(_)
                 if self.job().is_some_and(crate::JobId::keeps_nothing) =>
@@ -175,12 +175,9 @@ impl ClientRequest {
             }
             Self::Entries(_) | Self::Restore(..) => Right::Operate,
             Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
-            Self::Catalog(
-                CatalogRequest::List { .. } | CatalogRequest::Hold(_) | CatalogRequest::Read { .. },
-            ) => Right::Any,
+            Self::Catalog(CatalogRequest::Hold(_) | CatalogRequest::Read { .. }) => Right::Any,
             Self::Catalog(
                 CatalogRequest::Abort(_)
-                | CatalogRequest::Commit(_)
                 | CatalogRequest::Transact(_)
                 | CatalogRequest::Fate(_)
                 | CatalogRequest::Note(_),

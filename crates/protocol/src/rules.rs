@@ -33,20 +33,24 @@ impl Rules {
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V3;
 
-    /// The newest rules that every node knows which speaks this version of the protocol.
-    #[must_use]
-    pub const fn of_protocol(version: u32) -> Self {
-        match version {
-            ..=22 => Self::V1,
-            23 => Self::V2,
-            _ => Self::V3,
+    /// Checks that a job or a schema set may have these rules. Older ones are for work that an earlier release has begun.
+    ///
+    /// # Errors
+    /// If it may not.
+    pub fn check(self) -> Result<(), crate::client::ClientError> {
+        if (Self::V1..=Self::NEWEST).contains(&self) {
+            return Ok(());
         }
+        let (oldest, newest) = (Self::V1, Self::NEWEST);
+        let message =
+            format!("rules {self} are not known: new work has rules {oldest} to {newest}");
+        Err(crate::client::ClientError::bad_input(message))
     }
 
-    /// Why something is refused while these rules are not in force.
+    /// Why something is refused in work that has older rules than these.
     #[must_use]
     pub fn needed_by(self, what: &str) -> String {
-        format!("{what} needs rules {self}: upgrade all nodes first; see `cortado nodes`")
+        format!("{what} needs rules {self}, and this job has older ones")
     }
 
     /// Whether a file may be an array of JSON, or have a line feed behind lines that end with carriage returns.

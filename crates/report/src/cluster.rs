@@ -3,9 +3,9 @@
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
 use cortado_protocol::job::ListedJob;
-use cortado_protocol::topology;
 use cortado_protocol::version::Versions;
 use cortado_protocol::view::Worker;
+use cortado_protocol::{PROTOCOL_VERSION, topology};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -23,7 +23,7 @@ pub struct Cluster {
     /// Slots of a job.
     pub slots: u8,
     /// The newest version of the protocol that all members speak; null until each has been heard.
-    pub protocol: Option<u32>,
+    pub protocol: u32,
     /// Members that the cluster must have seen before it takes the first job.
     pub expected_nodes: u16,
     /// Whether it has seen that many.
@@ -158,10 +158,6 @@ pub struct Member {
 pub struct Terms {
     /// Version and revision of its program.
     pub version: String,
-    /// The oldest version of the protocol that it speaks.
-    pub oldest_protocol: u32,
-    /// The newest one.
-    pub newest_protocol: u32,
     /// Copies that it aims at.
     pub replicas: u8,
     /// Copies that it needs before an acknowledgement.
@@ -259,7 +255,7 @@ impl Cluster {
             replicas: view.replicas,
             min_copies: view.min_copies,
             slots: view.slots,
-            protocol: versions.in_force,
+            protocol: PROTOCOL_VERSION,
             expected_nodes: view.expected_nodes,
             formed: view.formed,
             members: view.members.iter().map(|member| Member::new(member, versions)).collect(),
@@ -321,8 +317,6 @@ impl Member {
             pg_addr: None,
             terms: versions.of(view.id).map(|terms| Terms {
                 version: terms.program.clone(),
-                oldest_protocol: terms.protocols.oldest,
-                newest_protocol: terms.protocols.newest,
                 replicas: terms.replicas,
                 min_copies: terms.min_copies,
             }),

@@ -150,12 +150,6 @@ impl Error {
         }
     }
 
-    /// The error for a cluster whose catalog has not begun within the caller's patience.
-    #[must_use]
-    pub fn no_catalog() -> Self {
-        Self::unreachable("the catalog has not begun; `cortado nodes` says why")
-    }
-
     /// The error for an answer of the wrong kind.
     #[must_use]
     pub fn unexpected() -> Self {

@@ -62,15 +62,14 @@ pub trait Requests: Send + Sync {
     /// The members once the cluster has formed, and the rules of work that is new now.
     ///
     /// # Errors
-    /// [`Error::BadInput`] if the cluster has not finished an earlier upgrade; otherwise like [`Requests::ask`].
+    /// Like [`Requests::ask`].
     fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
         Box::pin(async {
             let began = Instant::now();
             loop {
-                let (view, versions) = self.cluster_view().await?;
+                let (view, _) = self.cluster_view().await?;
                 if view.formed {
-                    versions.check().map_err(|outdated| Error::bad_input(outdated.to_string()))?;
-                    return Ok((view, versions.rules()));
+                    return Ok((view, Rules::NEWEST));
                 }
                 if began.elapsed() >= self.patience() {
                     let (seen, expected) = (view.members.len(), view.expected_nodes);
@@ -88,13 +87,6 @@ pub trait Requests: Send + Sync {
     }
 }
 
-/// The protocol in force.
-pub async fn protocol(cluster: &dyn Requests) -> Result<u32, Error> {
-    cluster.cluster_view().await?.1.in_force.ok_or_else(|| {
-        Error::unreachable("the nodes have not agreed on a protocol yet; see `cortado nodes`")
-    })
-}
-
 /// A row for `cortado_changes`. The nodes add its time and its caller.
 #[must_use]
 pub fn note(action: &str, object: String, detail: String) -> Note {
@@ -102,15 +94,10 @@ pub fn note(action: &str, object: String, detail: String) -> Note {
     Note { id, action, object, detail, ..Note::default() }
 }
 
-/// Records a change that no commit has made, from protocol 25 on. It gives up soon if the catalog takes no changes, and
+/// Records a change that no commit has made. It gives up soon if the catalog takes no changes, and
 /// returns a warning then.
 pub async fn record(cluster: &dyn Requests, note: Note) -> Option<String> {
-    let recorded = async {
-        if protocol(cluster).await? >= 25 {
-            cluster.ask(ClientRequest::Catalog(CatalogRequest::Note(Box::new(note)))).await?;
-        }
-        Ok(())
-    };
+    let recorded = cluster.ask(ClientRequest::Catalog(CatalogRequest::Note(Box::new(note))));
     let late = |_| Err(Error::unreachable("the catalog does not answer; see `cortado nodes`"));
     let error = timeout(RECORD_TIME, recorded).await.unwrap_or_else(late).err()?;
     Some(format!("the change is made, but cortado_changes may lack it: {error}"))

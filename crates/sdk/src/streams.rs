@@ -17,7 +17,7 @@ use cortado_stream::StreamPlan;
 use tokio::time::Instant;
 
 use crate::requests::{self, Requests, status_after};
-use crate::views::{has_protocol_25, record};
+use crate::views::record;
 use crate::{Error, terms};
 
 /// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
@@ -65,11 +65,6 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     }
     let (view, rules) = cluster.terms().await?;
     let plan = StreamPlan::parse(new.text).ok();
-    let has_checks = |plan: &StreamPlan| !plan.columns().checks().is_empty();
-    if plan.as_ref().is_some_and(has_checks) && crate::requests::protocol(cluster).await? < 25 {
-        let message = "CHECK needs protocol 25: upgrade all nodes first; see `cortado nodes`";
-        return Err(Error::coded(SqlState::UNSUPPORTED, message));
-    }
 
     let job = terms::new_job_id();
     let spec = JobSpec {
@@ -84,7 +79,8 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         },
         tables: Vec::new(),
     };
-    await_catalog(cluster).await?;
+    // This waits until the catalog has begun, which decides between two new streams of one name.
+    cluster.ask(ClientRequest::Catalog(CatalogRequest::LIST)).await?;
     let is_rival = |other: &ListedJob| {
         other.state == JobState::Running && other.job != job && Some(other.job) != before
     };
@@ -103,18 +99,6 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
 fn slots_for_windows(nodes: usize) -> u8 {
     const LEAST: usize = 8;
     u8::try_from(nodes.saturating_mul(2).max(LEAST)).unwrap_or(u8::MAX)
-}
-
-/// Waits until the catalog has begun, which decides between two new streams of one name.
-async fn await_catalog(cluster: &dyn Requests) -> Result<(), Error> {
-    let (list, began) = (ClientRequest::Catalog(CatalogRequest::LIST), Instant::now());
-    while cluster.ask(list.clone()).await?.0 == ClientResponse::Objects(None) {
-        if began.elapsed() >= cluster.patience() {
-            return Err(Error::no_catalog());
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
-    Ok(())
 }
 
 /// The stream of a name: the one that runs, otherwise the newest.
@@ -292,7 +276,7 @@ pub async fn vacuum(
     }
 }
 
-/// What a running stream and each of its views lack for good. It needs protocol 25.
+/// What a running stream and each of its views lack for good.
 pub async fn gaps(
     cluster: &dyn Requests,
     job: JobId,
@@ -305,15 +289,12 @@ pub async fn gaps(
     }
 }
 
-/// The events that came too late for a running stream; `None` unless all nodes can end their warnings.
+/// The events that came too late for a running stream.
 ///
 /// # Errors
 /// Like [`Requests::ask`].
-pub async fn late_gaps(cluster: &dyn Requests, job: JobId) -> Result<Option<LateGaps>, Error> {
-    if !has_protocol_25(cluster).await? {
-        return Ok(None);
-    }
-    Ok(Some(gaps(cluster, job).await?.0))
+pub async fn late_gaps(cluster: &dyn Requests, job: JobId) -> Result<LateGaps, Error> {
+    Ok(gaps(cluster, job).await?.0)
 }
 
 /// Ends the warnings of these late events, among which are those that were acknowledged before.

@@ -37,11 +37,6 @@ pub async fn ask(
     }
 }
 
-/// Whether all nodes know the requests and the records of release 0.3.0.
-pub async fn has_protocol_25(cluster: &dyn Requests) -> Result<bool, Error> {
-    Ok(cluster.cluster_view().await?.1.usable() >= 25)
-}
-
 /// Creates or drops a view, and returns once that is durable.
 pub async fn record(
     cluster: &dyn Requests,

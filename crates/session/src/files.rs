@@ -89,22 +89,6 @@ fn folded(name: &str) -> impl Iterator<Item = char> {
     name.chars().filter(|c| !c.is_whitespace() && *c != '_').flat_map(char::to_lowercase)
 }
 
-/// Whether a query may see arrays or JSON in the files of a catalog.
-pub(crate) fn has_nested(Catalog { files, remarks, .. }: &Catalog) -> bool {
-    let mut columns = files.values().flat_map(|files| &files.columns);
-    columns.any(|(_, described)| described.get(FileTable::AS).is_some())
-        || remarks.values().any(|remarks| !remarks.structs.is_empty())
-}
-
-/// Leaves these columns texts, for nodes that do not know protocol 25.
-pub(crate) fn flatten(Catalog { files, remarks, .. }: &mut Catalog) {
-    let columns = files.values_mut().flat_map(|files| &mut files.columns);
-    columns
-        .filter_map(|(_, described)| described.as_table_mut())
-        .for_each(|keys| _ = keys.remove(FileTable::AS));
-    remarks.values_mut().for_each(|remarks| remarks.structs.clear());
-}
-
 /// The files of one job. A job names all of them from one folder, its root. That is the folder of the options, unless a
 /// pattern leaves it: then it is the deepest folder that holds all patterns.
 pub(crate) struct Files<'o> {

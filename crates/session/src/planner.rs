@@ -21,7 +21,7 @@ use cortado_sdk::Error;
 
 use self::pins::why_gone;
 use self::wanted::searched;
-use crate::files::{Files, Seen, flatten, has_nested};
+use crate::files::{Files, Seen};
 use crate::finder::Finder;
 use crate::pipes::Pipes;
 use crate::sources::Sources;
@@ -119,7 +119,7 @@ impl Planner {
             self.look_up(txn, cx, name, lookup, &mut sources).await?;
         }
         let planned = loop {
-            sources.catalog.optimizer = optimizer_for(&sources.catalog, txn);
+            sources.catalog.optimizer = optimizer_for(&sources.catalog);
             match prepare(&sources.catalog) {
                 // Such a look-up needs no request beside that for its cut.
                 Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
@@ -142,9 +142,6 @@ impl Planner {
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
                     let survey = Survey { depth, rules: txn.rules().await? };
                     files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
-                    if has_nested(&sources.catalog) && !txn.has_protocol_25().await? {
-                        flatten(&mut sources.catalog);
-                    }
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {
@@ -220,16 +217,12 @@ fn check_files(txn: &Transaction, cx: StatementContext<'_>) -> Result<(), Error>
     Ok(())
 }
 
-/// The newest optimizer that all nodes are known to have. A job over files keeps the first one, because its rules fix what
+/// The optimizer for a statement. A job over files keeps the first one, because its rules fix what
 /// its batches map to.
-fn optimizer_for(catalog: &Catalog, txn: &Transaction) -> Optimizer {
+fn optimizer_for(catalog: &Catalog) -> Optimizer {
     let Catalog { files, stored, streams, views, .. } = catalog;
     let has_rows = !(stored.is_empty() && streams.is_empty() && views.is_empty());
-    if has_rows && files.is_empty() && txn.knows_protocol_25() {
-        Optimizer::V2
-    } else {
-        Optimizer::V1
-    }
+    if has_rows && files.is_empty() { Optimizer::V2 } else { Optimizer::V1 }
 }
 
 /// The names that mean temporary tables. These hide nothing from the queries that the session makes for itself.

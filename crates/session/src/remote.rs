@@ -102,7 +102,7 @@ impl Remote {
 
     /// The objects that the caller may see, for a new transaction.
     pub(crate) async fn begin(&mut self) -> Result<Listed, Error> {
-        self.learn_terms().await?;
+        self.terms().await?;
         let listed = self.catalog.list().await?;
         Ok(self.begin_at(listed))
     }
@@ -112,7 +112,7 @@ impl Remote {
         &mut self,
         OpenView { stream, id, .. }: &OpenView,
     ) -> Result<(Listed, Option<Arc<Snapshot>>), Error> {
-        self.learn_terms().await?;
+        self.terms().await?;
         let Self { port, shared, catalog, .. } = self;
         let rounds = shared.joint(port.sender(), stream.job(), *id);
         let both = async {
@@ -133,13 +133,6 @@ impl Remote {
         };
         let (listed, snapshot) = rounds.join(round_time(), both).await?;
         Ok((self.begin_at(listed), snapshot))
-    }
-
-    async fn learn_terms(&mut self) -> Result<(), Error> {
-        // A cluster that can't take new work says so first.
-        self.terms().await?;
-        self.catalog.has_outboxes = self.catalog.learn_protocol().await?;
-        Ok(())
     }
 
     fn begin_at(&mut self, listed: Listed) -> Listed {

@@ -294,15 +294,6 @@ impl Session {
         }
     }
 
-    /// Lets the dialect `postgres` be the revised one, once all nodes have that.
-    async fn learn_dialect(&mut self) -> Result<(), Error> {
-        let variables = &mut self.env.variables;
-        if !variables.may_revise && variables.get("dialect") == "postgres" {
-            variables.may_revise = Box::pin(self.txn.has_protocol_25()).await?;
-        }
-        Ok(())
-    }
-
     /// Tells `pg_cursors` what the caller keeps.
     pub fn set_cursors(&mut self, cursors: Vec<Cursor>) {
         self.env.cursors = cursors;

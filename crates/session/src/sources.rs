@@ -174,7 +174,7 @@ impl Sources {
         for (job, stream) in self.all_streams() {
             let (times, mut found) = (self.times_of(job, ranges), None);
             let is_look_up = self.views_of(job).all(|(name, _)| ranges.is_by_key(name));
-            if times.is_empty() && is_look_up && txn.knows_protocol_25() {
+            if times.is_empty() && is_look_up {
                 found = self.snapshot(txn, cx, &stream, &Reach::Keys).await?;
                 found = self.fetch_pages(txn, cx, ranges, job, found, &mut pages).await?;
             }
@@ -241,11 +241,7 @@ impl Sources {
         let is_transient =
             self.catalog.files.is_empty() && !self.has_private && !port.caller().name.is_empty();
         let is_unfiltered = self.views.keys().any(|name| name.starts_with(KEYS_OF));
-        if !is_transient
-            || is_unfiltered
-            || self.all_streams().len() > 1
-            || !txn.knows_protocol_25()
-        {
+        if !is_transient || is_unfiltered || self.all_streams().len() > 1 {
             return Ok(false);
         }
         let (mut all, mut pages, mut bytes) = (BTreeMap::new(), 0, 0);
@@ -298,7 +294,7 @@ impl Sources {
                 PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
             let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
             let read = (0..view.view.columns().len()).filter(|at| ranges.has_column(name, *at));
-            let read = txn.knows_protocol_25().then(|| read.collect());
+            let read = read.collect();
             let Some(fetched) = Pages::fetch(port, job, having, read, first, cx.folder()).await?
             else {
                 return Ok(None);

@@ -7,7 +7,6 @@ mod entries;
 mod events;
 mod grouped;
 mod keys;
-mod lanes;
 pub(crate) mod links;
 mod moment;
 mod names;
@@ -30,15 +29,13 @@ use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::publisher::Withdrawal;
-use cortado_sdk::{Error, requests};
+use cortado_sdk::Error;
 
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
 use crate::remote::Remote;
 use crate::rights::Access;
 use crate::shared::{Listed, Reach};
-use crate::streams::port::StreamPort;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
@@ -80,8 +77,6 @@ pub(crate) struct Transaction {
     busy: BTreeMap<JobId, NamedStream>,
     /// Whether commits have spoiled an earlier standstill.
     is_restless: bool,
-    /// Frees the lane of the present statement, if that is given up.
-    withdrawal: Option<Withdrawal<StreamPort>>,
     /// The value of `now()`, since the Unix epoch.
     now: Duration,
     /// That of the caller's derived token.
@@ -106,8 +101,7 @@ struct Sight {
 
 impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
-        let (kept, blocks, temporary, private, catalog, events, withdrawal, now) =
-            Default::default();
+        let (kept, blocks, temporary, private, catalog, events, now) = Default::default();
         let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
         Self {
             subject: None,
@@ -131,7 +125,6 @@ impl Transaction {
             private,
             catalog,
             events,
-            withdrawal,
             now,
         }
     }
@@ -163,13 +156,10 @@ impl Transaction {
         self.remote.iter_mut().for_each(|remote| remote.catalog.has_sent = false);
     }
 
-    /// Frees the lane and cancels the job of a statement that was given up. Returns the state of that job.
+    /// Cancels the job of a statement that was given up. Returns the state of that job.
     pub(crate) async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         if self.joined.take().is_some_and(|group| !group.abandon()) {
             self.remote()?.catalog.has_sent = true;
-        }
-        if let Some(withdrawal) = self.withdrawal.take() {
-            withdrawal.send().await;
         }
         match self.cluster() {
             None => Ok(None),
@@ -225,42 +215,6 @@ impl Transaction {
         let from_ms = self.barrier(stream, &()).await?.and_then(|snapshot| snapshot.from_ms);
         let status = cortado_sdk::streams::status(&*self.remote()?.port, stream.job()).await?;
         Ok((from_ms.max(status.retired_ms()), status))
-    }
-
-    /// Whether its statements on streams commit in the catalog. That is known once it has listed the catalog.
-    pub(crate) fn has_outboxes(&self) -> bool {
-        self.remote.as_ref().is_some_and(|remote| remote.catalog.has_outboxes)
-    }
-
-    /// Whether all nodes are upgraded. A member that is cut off may not have heard of that, so this process remembers it.
-    pub(crate) async fn has_protocol_25(&self) -> Result<bool, Error> {
-        match &self.remote {
-            Some(remote) => remote.catalog.learn_protocol().await,
-            None => Ok(true),
-        }
-    }
-
-    /// Fails unless they are.
-    pub(crate) async fn require_protocol_25(&self, refusal: Error) -> Result<(), Error> {
-        let remote = self.remote.as_ref().filter(|_| !self.knows_protocol_25());
-        // A node with a new disk may not have heard of any protocol, which is no reason for the refusal.
-        match remote {
-            Some(remote) if requests::protocol(&*remote.port).await? < 25 => Err(refusal),
-            _ => Ok(()),
-        }
-    }
-
-    /// The same, and the statement begins again if they were not when the transaction began.
-    pub(crate) async fn require_outboxes(&self, refusal: Error) -> Result<(), Error> {
-        if self.has_outboxes() {
-            return Ok(());
-        }
-        self.require_protocol_25(refusal).await.and(Err(Error::stale()))
-    }
-
-    /// Whether protocol 25 is known to be in force, without a request.
-    pub(crate) fn knows_protocol_25(&self) -> bool {
-        self.remote.as_ref().is_none_or(|remote| remote.catalog.knows_protocol_25())
     }
 
     /// The owner of what the session creates.

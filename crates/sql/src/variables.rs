@@ -190,8 +190,6 @@ pub enum Lifetime {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Variables {
     values: BTreeMap<(&'static str, Lifetime), String>,
-    /// Whether all nodes are known to have the [revised](Settings::is_revised) dialect `postgres`.
-    pub may_revise: bool,
 }
 
 impl Variables {
@@ -289,7 +287,7 @@ impl Variables {
         Settings {
             dialect,
             zone: zone.map(str::to_owned),
-            is_revised: self.may_revise && dialect == Dialect::Postgres,
+            is_revised: dialect == Dialect::Postgres,
         }
     }
 }

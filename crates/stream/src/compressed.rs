@@ -13,21 +13,13 @@ const LEVEL: i32 = 1;
 /// Most bytes before compression.
 const PLAIN_BYTES: u64 = 256 << 20;
 
-/// The form of what a stream keeps for long: the blocks of its parts, and its published rows.
+/// How the lines of events are packed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Density {
-    /// The form that all releases read.
-    Released,
-    /// The form that takes least room. Nodes read it from protocol 25 on.
+pub(crate) enum Density {
+    /// The form of a batch, whose bytes its rules fix.
+    Quick,
+    /// The form of a part, which takes least room.
     Dense,
-}
-
-impl Density {
-    /// The densest form that all members read.
-    #[must_use]
-    pub const fn of(has_protocol_25: bool) -> Self {
-        if has_protocol_25 { Self::Dense } else { Self::Released }
-    }
 }
 
 thread_local! {

@@ -50,7 +50,7 @@ pub(crate) fn encode<'l>(
         let bytes = plain::encode(facts, lines);
         return Encoded { plain_bytes: bytes.len(), bytes, identity: None };
     }
-    let (packed, identity) = Packed::new(facts, lines, Density::Released);
+    let (packed, identity) = Packed::new(facts, lines, Density::Quick);
     let terms = Terms::of(facts);
     let bytes = match Annex::of(facts) {
         Some(annex) => frame::to_postcard(&(MARK, &packed, &terms, Some(annex))),
@@ -67,7 +67,7 @@ pub(crate) fn encode_rekeyed<'l>(
     lines: impl Iterator<Item = &'l [u8]> + Clone,
 ) -> Bytes {
     [
-        frame::to_postcard(&(MARK, Packed::new(all, lines, Density::Released).0)),
+        frame::to_postcard(&(MARK, Packed::new(all, lines, Density::Quick).0)),
         Terms::of(all).encode(),
     ]
     .concat()
@@ -219,15 +219,15 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
     Ok(all)
 }
 
-/// A slot of a part, in the form that the clients of all releases read. They need no typed columns.
+/// A slot of a part without its typed columns, which clients do not need.
 ///
 /// # Errors
 /// If it has a damaged block.
-pub fn for_clients(delta: Bytes) -> Result<Bytes, DeltaError> {
+pub fn without_columns(delta: Bytes) -> Result<Bytes, DeltaError> {
     if !Block::is_one(&delta) {
         return Ok(delta);
     }
-    block::for_clients(&delta).ok_or(BAD_FACTS)
+    block::without_columns(&delta).ok_or(BAD_FACTS)
 }
 
 fn stored(batch: u64, fact: &Fact<'_>, line: &[u8]) -> StoredEvent {

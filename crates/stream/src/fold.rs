@@ -60,8 +60,6 @@ pub struct Worker<'w> {
     pub ids_memory: usize,
     /// The time by a clock that never goes back.
     pub now: Duration,
-    /// The form of the blocks that it packs.
-    pub density: Density,
 }
 
 /// Which events a fold is about.
@@ -121,7 +119,6 @@ impl<'w> Worker<'w> {
             memory: usize::MAX,
             ids_memory: usize::MAX,
             now: Duration::ZERO,
-            density: Density::Dense,
         }
     }
 

@@ -51,7 +51,7 @@ mod texts;
 mod time;
 
 pub use batch_set::Batch;
-pub use compressed::{Compressed, Density};
+pub use compressed::Compressed;
 pub use counting::Counting;
 pub use cut::Cut;
 pub use ddl::{alter, plan_of, statement_of, with_options};
@@ -60,7 +60,7 @@ pub use dedup::{Dedup, History, Outcome, Role, Seen, Sighting, SlotIds};
 pub use defect::Defect;
 pub use delivery::{failed_row, for_readers, key_of, key_of_view};
 pub use delta::block::ReadBytes;
-pub use delta::{BAD_FACTS, Delta, delta_identity, events_of_part, for_clients, stored_events};
+pub use delta::{BAD_FACTS, Delta, delta_identity, events_of_part, stored_events, without_columns};
 pub use destinations::{Destination, Destinations, Forbidden, InvalidDestination};
 pub use event::{Fact, Facts, Kept, SEPARATOR, Standing};
 pub use fence::Fence;

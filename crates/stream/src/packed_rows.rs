@@ -1,13 +1,13 @@
 //! Published rows of a view, as the log stores them. Member by member, they compress better than row by row.
 //!
-//! In the released form, a row is cut behind each comma that a quote follows, and the n-th *column* has the n-th piece of each
-//! row, one a line. The dense form is a [`Section`] of lines.
+//! The *dense* form is a [`Section`] of lines. Rows that are too large for that, and those of release 0.2.0, are cut behind each
+//! comma that a quote follows, and the n-th *column* has the n-th piece of each row, one a line.
 
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::limits::ENTRY_BYTES;
 use serde::{Deserialize, Serialize};
 
-use crate::compressed::{Compressed, Density};
+use crate::compressed::Compressed;
 use crate::delta::section::Section;
 
 /// The first byte of the dense form. No frame of zstd begins so.
@@ -20,14 +20,18 @@ pub struct PackedRows(Compressed);
 impl PackedRows {
     /// Packs JSON objects of one line each.
     #[must_use]
-    pub fn of(rows: &[impl AsRef<str>], density: Density) -> Self {
+    pub fn of(rows: &[impl AsRef<str>]) -> Self {
         let rows = rows.iter().map(AsRef::as_ref);
         let bytes = rows.clone().map(|row| row.len() + 1).sum();
-        if density == Density::Dense && bytes <= ENTRY_BYTES {
+        if bytes <= ENTRY_BYTES {
             let mut lines = String::with_capacity(bytes);
             lines.extend(rows.flat_map(|row| [row, "\n"]));
             return Self(Compressed(frame::to_postcard(&(DENSE, Section::of_lines(lines.into())))));
         }
+        Self::in_columns(rows)
+    }
+
+    fn in_columns<'r>(rows: impl Iterator<Item = &'r str>) -> Self {
         let mut columns: Vec<String> = Vec::new();
         for row in rows {
             let commas = row.match_indices(',').map(|(at, _)| at + 1);
@@ -85,8 +89,8 @@ mod tests {
         #[test]
         fn rows_of_any_shape_come_back(rows in vec(btree_map(TEXT, TEXT, 0..5), 0..8)) {
             let rows: Vec<_> = rows.iter().map(|row| serde_json::json!(row).to_string()).collect();
-            for density in [Density::Released, Density::Dense] {
-                prop_assert_eq!(&PackedRows::of(&rows, density).unpack().unwrap(), &rows);
+            for packed in [PackedRows::of(&rows), PackedRows::in_columns(rows.iter().map(String::as_str))] {
+                prop_assert_eq!(&packed.unpack().unwrap(), &rows);
             }
         }
     }
@@ -94,7 +98,7 @@ mod tests {
     #[test]
     fn rows_keep_their_stored_columns() {
         let columns: Vec<String> =
-            PackedRows::of(&[r#"{"a":"x,y","b":1}"#, "{}"], Density::Released).0.value().unwrap();
+            PackedRows::in_columns([r#"{"a":"x,y","b":1}"#, "{}"].into_iter()).0.value().unwrap();
         assert_eq!(columns, ["{\"a\":\"x,y\",\n{}\n", "\"b\":1}\n"]);
     }
 

@@ -363,15 +363,6 @@ impl StreamPlan {
         self.timing() != Timing::Own
     }
 
-    /// What it has that only nodes of protocol 25 can read, if anything.
-    #[must_use]
-    pub fn needs_protocol_25(&self) -> Option<&'static str> {
-        match self.timing() {
-            Timing::OwnOrArrival => Some("DEFAULT now()"),
-            _ => self.0.columns.checks().first().map(|_| "CHECK"),
-        }
-    }
-
     /// Where the events are in a body that wraps them.
     #[must_use]
     pub fn events_at(&self) -> Option<&Field> {

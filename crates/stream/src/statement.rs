@@ -7,14 +7,12 @@
 //! events, so the place of an event tells its kind. Blank lines fill the gaps. The last batch of a commit ends with a
 //! [`Record`] for each of its transactions. The first one is sent last: nothing behind a gap is read, so all of a commit is there or nothing.
 //!
-//! Under protocol 24, a statement is a generation of the publisher of a [lane](cortado_protocol::Edge::LANES), and lane 0
-//! has the corrections. Batch 0 has only the record. A statement that gives up sends the batch [`WITHDRAWAL`] instead,
-//! and a seal takes it back. An open lane holds retirement up.
+//! Release 0.2.0 has stored a statement as a generation of the publisher of a [lane](cortado_protocol::Edge::LANES), and
+//! lane 0 has the corrections. Batch 0 has only the record. Without it, a seal takes the statement back.
 //!
-//! The promises of a retirement name the lanes and outboxes that opened before them. A later one waits at the read
+//! The promises of a retirement name the outboxes that opened before them. A later one waits at the read
 //! barrier until those promises have their checkpoint, and so learns what is retired.
 
-use cortado_protocol::limits::NUMBERS;
 use serde::{Deserialize, Serialize};
 
 /// No JSON has this byte.
@@ -26,8 +24,6 @@ const RECORD_MARK: u8 = 0x1c;
 pub const TOMBSTONE: u64 = 0;
 /// The output with a row for each statement.
 pub const STATEMENTS: &str = "audit.statements";
-/// The number of the empty batch that asks the coordinator to seal a statement now. No other batch can have it.
-pub const WITHDRAWAL: u64 = NUMBERS - 1;
 /// Most bytes of a record.
 pub const RECORD_BYTES: usize = 1 << 10;
 

@@ -37,8 +37,6 @@ pub enum Refusal {
     BadCertificate,
     /// The two sides have no protocol in common.
     OtherProtocol,
-    /// The two sides speak different versions of the same protocol.
-    OtherVersion,
     /// Too many connections.
     Busy,
     /// Nothing answered in time.
@@ -59,7 +57,6 @@ const KINDS: [Refusal; 14] = [
     Refusal::Revoked,
     Refusal::BadCertificate,
     Refusal::OtherProtocol,
-    Refusal::OtherVersion,
     Refusal::Busy,
     Refusal::Timeout,
     Refusal::Misbehaved,
@@ -198,11 +195,8 @@ fn sentence(refusal: Refusal, side: Side) -> String {
         }
         Refusal::OtherProtocol => format!(
             "{port} speaks another protocol: check that the peer, gossip and client ports are not \
-             mixed up and that both sides run compatible versions"
+             mixed up and that both sides run the same release"
         ),
-        Refusal::OtherVersion => {
-            "the two sides speak different protocol versions: upgrade the older one".into()
-        }
         Refusal::Busy => format!("{port} has too many connections: try again later"),
         Refusal::Timeout => "no answer in time: check that the node runs and its UDP port is \
                              reachable"
@@ -224,7 +218,6 @@ impl fmt::Display for Refusal {
             Self::Revoked => "revoked",
             Self::BadCertificate => "bad_certificate",
             Self::OtherProtocol => "other_protocol",
-            Self::OtherVersion => "other_version",
             Self::Busy => "busy",
             Self::Timeout => "timeout",
             Self::Misbehaved => "misbehaved",

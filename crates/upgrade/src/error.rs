@@ -31,17 +31,6 @@ pub enum UpgradeError {
         /// The version that this program writes.
         known: u32,
     },
-    /// The node is held to an older protocol than its folder needs.
-    #[error(
-        "it needs protocol {needed}, and max_protocol is {held}; nothing was changed: raise or remove \
-         max_protocol"
-    )]
-    Held {
-        /// The version that the node has promised.
-        needed: u32,
-        /// The newest version that the node may speak.
-        held: u32,
-    },
     /// Its log has segments of two programs.
     #[error(
         "its log has segments of format 1 beside newer ones, so an old program ran on it after the \

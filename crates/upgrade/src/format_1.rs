@@ -84,7 +84,6 @@ fn stage(
     log.sync()?;
     let state = log.state();
     write_tombstones(&state, &gone, node)?;
-    state.write(&StateFile::Protocol.name(), &frame::to_postcard(&FORMATS.protocol))?;
     FORMATS.write(staged)
 }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use cortado_log::{StateFiles, Storage};
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{PROTOCOL_VERSION, frame};
 use serde::{Deserialize, Serialize};
 
@@ -19,23 +18,13 @@ pub struct Formats {
     pub payloads: u32,
     /// The version of the state files, and of the datasets beside them.
     pub state: u32,
-    /// The newest protocol that the node has promised its peers to speak.
+    /// The protocol of the release that has opened it last.
     pub protocol: u32,
 }
 
 impl Formats {
     /// The newest versions that this program knows.
     pub const NEWEST: Self = Self { payloads: 6, state: 6, protocol: PROTOCOL_VERSION };
-
-    /// The versions of the folder of a node that speaks these protocols. Records travel between nodes, so
-    /// new payloads always come with a new protocol.
-    #[must_use]
-    pub const fn of(speaks: Protocols) -> Self {
-        match speaks.newest {
-            24 => Self { payloads: 4, state: 4, protocol: 24 },
-            _ => Self::NEWEST,
-        }
-    }
 
     /// Reads the file, if the folder has it.
     ///
@@ -55,22 +44,19 @@ impl Formats {
         Ok(StateFiles::new(Arc::clone(storage)).write(FILE, &frame::to_postcard(&self))?)
     }
 
-    /// Checks that a node which speaks these protocols can use a folder with these versions.
-    pub(crate) fn admits(self, speaks: Protocols) -> Result<(), UpgradeError> {
+    /// Checks that this program can use a folder with these versions.
+    pub(crate) fn check(self) -> Result<(), UpgradeError> {
         let newest = Self::NEWEST;
         let versions = [
             ("payloads of version", self.payloads, newest.payloads),
             ("state files of version", self.state, newest.state),
-            ("promised protocol", self.protocol, newest.protocol),
+            ("protocol", self.protocol, newest.protocol),
         ];
         if let Some((what, found, known)) =
             versions.into_iter().find(|(_, found, known)| found > known)
         {
             return Err(UpgradeError::Newer { what, found, known });
         }
-        match self.protocol > speaks.newest {
-            true => Err(UpgradeError::Held { needed: self.protocol, held: speaks.newest }),
-            false => Ok(()),
-        }
+        Ok(())
     }
 }

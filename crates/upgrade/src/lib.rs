@@ -2,7 +2,7 @@
 //!
 //! A data folder has three versions, which change independently. Each segment of the log names its *framing*.
 //! The state file `formats` names the version of the *payloads* in the log and that of the *state files*, and
-//! the newest protocol that the node has promised to speak. docs/reference/compatibility.md has the table.
+//! the protocol of the release that has opened it last. docs/reference/compatibility.md has the table.
 //!
 //! Invariants:
 //! - [`check`] writes nothing. A folder that it refuses is as it was.
@@ -19,19 +19,18 @@ mod staging;
 use std::sync::Arc;
 
 use cortado_log::{FORMAT_VERSION, READ_VERSIONS, Storage, survey};
-use cortado_protocol::NodeId;
-use cortado_protocol::version::Protocols;
+use cortado_protocol::{NodeId, PROTOCOL_VERSION};
 
 pub use error::UpgradeError;
 pub use formats::Formats;
 
-/// Checks that a node which speaks these protocols can open a folder.
+/// Checks that this program can open a folder.
 ///
 /// # Errors
 /// If the folder has a newer or an unreleased format, or the disk fails.
-pub fn check(storage: &Arc<dyn Storage>, speaks: Protocols) -> Result<(), UpgradeError> {
+pub fn check(storage: &Arc<dyn Storage>) -> Result<(), UpgradeError> {
     if let Some(formats) = Formats::read(storage)? {
-        formats.admits(speaks)?;
+        formats.check()?;
     }
     for found in survey(&**storage)?.iter().filter_map(|segment| segment.version) {
         if found > FORMAT_VERSION {
@@ -44,22 +43,29 @@ pub fn check(storage: &Arc<dyn Storage>, speaks: Protocols) -> Result<(), Upgrad
     Ok(())
 }
 
-/// Brings the folder of a node to today's formats, and notes the node's promise to speak these protocols.
-/// Call it before the log is opened, and before any peer is greeted.
+/// Whether an earlier release has written the folder, and could still open it.
+///
+/// # Errors
+/// If the disk fails.
+pub fn is_of_earlier_release(storage: &Arc<dyn Storage>) -> Result<bool, UpgradeError> {
+    Ok(match Formats::read(storage)? {
+        Some(formats) => formats.protocol < PROTOCOL_VERSION,
+        None => !survey(&**storage)?.is_empty(),
+    })
+}
+
+/// Brings the folder of a node to today's formats. From then on, earlier releases refuse it. Call it before the log is
+/// opened, and before any peer is greeted.
 ///
 /// # Errors
 /// Like [`check`], or if the disk is full. Calling it again continues.
-pub fn upgrade(
-    storage: &Arc<dyn Storage>,
-    node: NodeId,
-    speaks: Protocols,
-) -> Result<(), UpgradeError> {
-    check(storage, speaks)?;
+pub fn upgrade(storage: &Arc<dyn Storage>, node: NodeId) -> Result<(), UpgradeError> {
+    check(storage)?;
     format_1::migrate(storage, node)?;
-    let (found, wanted) = (Formats::read(storage)?, Formats::of(speaks));
+    let (found, wanted) = (Formats::read(storage)?, Formats::NEWEST);
     if let Some(found) = found {
         // A migration that an earlier process had committed may have brought them.
-        found.admits(speaks)?;
+        found.check()?;
     }
     if found != Some(wanted) {
         tracing::info!(?found, now = ?wanted, "noting the versions of the data folder");

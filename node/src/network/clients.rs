@@ -13,7 +13,6 @@ mod shared;
 #[cfg(test)]
 mod tests;
 mod upload;
-mod versions;
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,7 +22,6 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use cortado_http::Sessions;
 use cortado_protocol::client::{BatchReply, ClientResponse};
-use cortado_protocol::version::Protocols;
 use cortado_session::lock;
 use cortado_transport::{BufferPool, Endpoint, EndpointError, Kind, NodeTls, Refusal};
 use tokio::sync::{mpsc, watch};
@@ -55,8 +53,6 @@ pub struct ClientsConfig<'c> {
     pub bind: SocketAddr,
     /// This node's certificate and the authorities.
     pub tls: &'c NodeTls,
-    /// The versions that this node speaks.
-    pub protocols: Protocols,
     /// Most bytes of requests, and as many of batches, that are read and not answered.
     pub room: usize,
     /// Runs the statements that clients leave to this node.
@@ -78,7 +74,7 @@ impl Clients {
     /// # Errors
     /// If the port or the certificates can't be used.
     pub fn start(
-        ClientsConfig { bind, tls, protocols, room, sessions }: ClientsConfig<'_>,
+        ClientsConfig { bind, tls, room, sessions }: ClientsConfig<'_>,
         history: History,
         chaos: Option<Chaos>,
         meters: Arc<Meters>,
@@ -86,7 +82,6 @@ impl Clients {
     ) -> Result<Self, EndpointError> {
         let shared = Arc::new(Shared {
             endpoint: Endpoint::node(Kind::Client, bind, tls)?,
-            protocols,
             events,
             history,
             chaos,

@@ -1,6 +1,6 @@
 //! The node's disk: its log, and the small state files beside it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -12,7 +12,6 @@ use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
 use cortado_log::{AlternatingFile, FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
 use cortado_membership::{KnownPeer, next_generation};
 use cortado_protocol::crash::Crash;
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, NodeId, frame};
 use cortado_session::lock;
 use serde::de::DeserializeOwned;
@@ -142,7 +141,6 @@ impl Disk {
     pub fn open(
         folder: &Path,
         (cluster, node): (&str, NodeId),
-        speaks: Protocols,
         chaos: Option<&Chaos>,
     ) -> anyhow::Result<Self> {
         // It will hold users' rows and the secrets of webhooks.
@@ -157,7 +155,7 @@ impl Disk {
         if let Some(chaos) = chaos {
             storage = chaos.disk(storage);
         }
-        cortado_upgrade::check(&storage, speaks)
+        cortado_upgrade::check(&storage)
             .with_context(|| format!("can't use the data folder {}", folder.display()))?;
         let state = NodeState::new(StateFiles::new(Arc::clone(&storage)));
         match state.read(OWNER)? {
@@ -184,14 +182,36 @@ impl Disk {
         })
     }
 
-    /// Migrates what an earlier release wrote, and notes which protocols the node speaks. Call it before
+    /// The members that count, by the roster of an earlier release; `None` unless the folder is of such a release. It
+    /// writes nothing. The `blank` core only reads the files.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn earlier_members(&self, mut blank: Core) -> anyhow::Result<Option<BTreeSet<NodeId>>> {
+        if !cortado_upgrade::is_of_earlier_release(&self.storage)? {
+            return Ok(None);
+        }
+        for file in [StateFile::Members, StateFile::Map] {
+            // `restore_state` says what to do about a damaged file.
+            if let Ok(Some(bytes)) = self.state.0.read(&file.name()) {
+                let _ = blank.restore_state(file, &bytes);
+            }
+        }
+        let mut members = BTreeSet::from_iter(blank.counted_members());
+        if members.is_empty() {
+            // Release 0.1.0 has no roster.
+            members.extend(self.state.peers()?.iter().map(|peer| peer.id));
+        }
+        Ok(Some(members))
+    }
+
+    /// Migrates what an earlier release wrote. Call it before
     /// [`Self::restore_state`].
     ///
     /// # Errors
     /// If the disk fails or is full.
-    pub fn upgrade(&self, node: NodeId, speaks: Protocols) -> anyhow::Result<()> {
-        cortado_upgrade::upgrade(&self.storage, node, speaks)
-            .context("can't upgrade the data folder")
+    pub fn upgrade(&self, node: NodeId) -> anyhow::Result<()> {
+        cortado_upgrade::upgrade(&self.storage, node).context("can't upgrade the data folder")
     }
 
     /// Restores the core from the files beside the log. Call it before [`Self::open_log`].

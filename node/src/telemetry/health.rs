@@ -75,12 +75,21 @@ pub struct HealthPort {
 pub struct Doctor {
     pings: Arc<OnceLock<mpsc::Sender<Ping>>>,
     state: Arc<Mutex<NodeState>>,
+    /// Why its start can't go on for now.
+    held_up: Arc<Mutex<Option<String>>>,
 }
 
 impl Doctor {
+    /// Notes why the start can't go on for now, or that it does.
+    pub fn set_held_up(&self, why: Option<String>) {
+        *lock(&self.held_up) = why;
+    }
+
     /// The health of this node.
     pub async fn examine(&self) -> Health {
-        let Some(pings) = self.pings.get() else { return Health::Starting };
+        let Some(pings) = self.pings.get() else {
+            return lock(&self.held_up).clone().map_or(Health::Starting, Health::NotReady);
+        };
         examine(pings, Arc::clone(&self.state)).await
     }
 }
@@ -102,7 +111,7 @@ impl HealthPort {
         let pings = Arc::new(OnceLock::new());
         // Simultaneous checks write one after the other.
         let state = Arc::new(Mutex::new(state));
-        let doctor = Doctor { pings, state };
+        let doctor = Doctor { pings, state, held_up: Arc::default() };
         let runtime =
             SideRuntime::new(Builder::new_multi_thread().worker_threads(1).thread_name("health"))?;
         listener.set_nonblocking(true)?;

@@ -1,4 +1,4 @@
-//! Golden files: the bytes that released programs write and send.
+//! Golden files: the bytes that released programs store.
 //!
 //! A test adds samples to a [`Golden`], which compares them with `files/FORMAT-NUMBER/PART.txt`.
 //! A line of such a file is a sample's name, a tab, and its bytes in hex; of a long value, it has
@@ -12,7 +12,7 @@
 //!
 //! 1. Add its row to [`VERSIONS`].
 //! 2. Add samples of what is new. The old samples stay.
-//! 3. Run the tests with `GOLDEN_WRITE=protocol-25` (several versions: with commas), and review
+//! 3. Run the tests with `GOLDEN_WRITE=payloads-6` (several versions: with commas), and review
 //!    the new files. They hold the samples that no earlier version has.
 //! 4. When the version is released, name the release in its row.
 

@@ -4,10 +4,6 @@ use std::fmt;
 
 /// All versions, those of one format in ascending order.
 pub const VERSIONS: &[Version] = &[
-    Version { format: Format::Protocol, number: 22, release: Some("10ae1ea") },
-    Version { format: Format::Protocol, number: 23, release: Some("302e073") },
-    Version { format: Format::Protocol, number: 24, release: Some("e6832cd") },
-    Version { format: Format::Protocol, number: 25, release: Some("ed6a1c2") },
     Version { format: Format::Payloads, number: 2, release: Some("10ae1ea") },
     Version { format: Format::Payloads, number: 3, release: Some("302e073") },
     Version { format: Format::Payloads, number: 4, release: Some("e6832cd") },
@@ -30,8 +26,6 @@ pub const VERSIONS: &[Version] = &[
 /// A group of encodings that share a version number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// Messages and datagrams.
-    Protocol,
     /// What the log's records hold.
     Payloads,
     /// What the log writes around the payloads.
@@ -76,7 +70,7 @@ pub struct Version {
     pub release: Option<&'static str>,
 }
 
-/// The name of its folder, such as `protocol-22`.
+/// The name of its folder, such as `payloads-2`.
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", format!("{:?}", self.format).to_lowercase(), self.number)

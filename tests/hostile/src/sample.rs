@@ -40,8 +40,7 @@ use cortado_protocol::stream::{
 use cortado_protocol::topology::{MemberMap, Topology};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{
-    Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, PROTOCOL_VERSION, Rules, Slot,
-    SlotSet, content_hash,
+    Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, Rules, Slot, SlotSet, content_hash,
 };
 use cortado_windows::{IdSpan, Wanted, WantedWindow};
 
@@ -85,8 +84,8 @@ pub(crate) fn node(name: &str) -> NodeId {
 }
 
 pub(crate) fn hello(name: &str) -> Hello {
-    let (version, cluster, node) = (PROTOCOL_VERSION, "c".to_owned(), node(name));
-    Hello { version, cluster, node, boot: 1, log: LogId(1), seq: 0 }
+    let (cluster, node) = ("c".to_owned(), node(name));
+    Hello { cluster, node, boot: 1, log: LogId(1), seq: 0 }
 }
 
 /// A plan with what the built-in one has not: texts as keys, nulls, other aggregates and joins.
@@ -406,8 +405,6 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             slots: SlotSet::META,
             batches: 2,
         })),
-        empty(PeerMessage::InForce(23)),
-        (PeerMessage::Unknown, Bytes::from_static(&[0, 1, 99])),
         (
             PeerMessage::JobIs { job, admission: Admission::RunningUnder(Rules::V2) },
             to_postcard(&spec()),
@@ -428,7 +425,6 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Access(access_with_scram())),
         empty(PeerMessage::Access(access_with_expiries())),
         (work(Work::Views), to_postcard(&crate::views::request())),
-        empty(PeerMessage::LogInDoubt),
         empty(PeerMessage::DiskStatus(DiskStatus {
             marks: vec![DiskMark { boot: 2, count: 3 }],
             vouches: true,
@@ -580,7 +576,6 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Submit(spec()),
         ClientRequest::SubmitUnder(Rules::V2, spec()),
         ClientRequest::Rules(job),
-        ClientRequest::Loads { table: Some("sales".to_owned()), after: Some(job) },
         ClientRequest::Profile(job),
         ClientRequest::Cluster,
         ClientRequest::Spec(job),
@@ -615,7 +610,6 @@ pub fn requests() -> Vec<ClientRequest> {
             Some(SCRAM_KEYS),
             9,
         )),
-        ClientRequest::Access(AccessRequest::ListExpiring),
     ]
     .into_iter()
     .chain(stream_requests())

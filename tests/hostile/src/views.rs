@@ -245,11 +245,8 @@ pub fn check(bytes: &[u8]) {
 #[must_use]
 pub fn samples() -> Vec<Vec<u8>> {
     let Sample { definition, columns, delta, answer, segment, manifest, rows, .. } = &*SAMPLE;
-    let attachment = Some(Attachment::Rows {
-        view: ID,
-        output: NAME.to_owned(),
-        rows: PackedRows::of(rows, cortado_stream::Density::Released),
-    });
+    let attachment =
+        Some(Attachment::Rows { view: ID, output: NAME.to_owned(), rows: PackedRows::of(rows) });
     let round =
         EncodedRound::new(OutputBatch { attachment, ..OutputBatch::new(cut(), 0) }, STEP_BYTES);
     let binary = [definition, delta, answer, segment, &to_postcard(manifest), &round.entries[0]]

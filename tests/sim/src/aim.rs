@@ -17,26 +17,7 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
     let every = |pause: u64, count: u64, fault| {
         Vec::from_iter((0..count).map(|nth| (ms(3_500 + nth * pause), fault)))
     };
-    let lanes = |writers, retires| {
-        let metering = Some(Metering { retires, transactions: 16 });
-        Scenario {
-            sessions: writers,
-            writers,
-            metering,
-            stays_old: true,
-            bad_calls: false,
-            ..Scenario::calm(3, 0)
-        }
-    };
     match bug {
-        // Writers on both sides of a cut open the same lane.
-        PlantedBug::TrustListedLane => {
-            let strikes =
-                [0, 3, 6, 9].map(|after| Strike { stage: "open", after, fault: Fault::CutOff });
-            Scenario { strikes: strikes.into(), ..lanes(3, false) }
-        }
-        // Disks are slow, so statements begin while a retirement gathers its promises.
-        PlantedBug::RetireUnderStatement => Scenario { sync_ms: 60, ..lanes(2, true) },
         PlantedBug::AcknowledgeBeforeFsync
         | PlantedBug::FloatSums
         | PlantedBug::LosePiece

@@ -43,7 +43,6 @@ impl World {
     }
 
     pub(crate) fn tick_host(&mut self) {
-        self.watch_protocol();
         self.run_host();
         if self.host.has_programs() {
             self.plan(TICK, Event::HostTick);
@@ -161,7 +160,7 @@ impl World {
             return;
         }
         if self.is_writer(client) {
-            self.watch_lanes(node, &call);
+            self.watch_writer(node, &call);
         }
         let (ticket, caller) = (self.number, call.caller.clone());
         self.number += 1;
@@ -177,13 +176,11 @@ impl World {
         self.input(node, input);
     }
 
-    /// Lets faults aim at the opening of a lane, and checks that no number of a batch gets two contents.
-    fn watch_lanes(&mut self, node: usize, call: &Call) {
+    /// Lets faults aim at the opening of an outbox, and checks that no number of a batch gets two contents.
+    fn watch_writer(&mut self, node: usize, call: &Call) {
         match &call.message {
             Message::Request(request) => {
-                if opened_by(request).is_some_and(|edge| edge.is_correction())
-                    && call.seat.is_some()
-                {
+                if opened_by(request).is_some_and(|edge| edge.is_outbox()) && call.seat.is_some() {
                     for strike in self.due_strikes("open") {
                         self.plan(Duration::ZERO, Event::Fault(strike.fault, Some(node)));
                     }
@@ -206,7 +203,6 @@ impl World {
         {
             let key = key_of(*job, header);
             self.promise(node, key);
-            self.count_during_upgrade(key.edge);
             self.acknowledged.insert(key);
             if let Some(journal) = self.clients.iter_mut().find_map(|actor| actor.journal(key.job))
             {

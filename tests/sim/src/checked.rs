@@ -17,8 +17,6 @@ pub struct Checked {
     pub scans: usize,
     /// Events that came too late.
     pub too_late: u64,
-    /// Events that corrections have replaced.
-    pub corrected: u64,
     /// Parts that streams had in the end.
     pub parts: usize,
 }
@@ -31,7 +29,6 @@ impl AddAssign for Checked {
         self.queries += other.queries;
         self.scans += other.scans;
         self.too_late += other.too_late;
-        self.corrected += other.corrected;
         self.parts += other.parts;
     }
 }

@@ -125,7 +125,7 @@ pub(crate) enum Event {
         boot: u64,
     },
     Start(usize),
-    Upgrade(Duration),
+    Upgrade,
     /// The step of a loss with this number.
     Step(usize),
     /// The timers of hosted clients fire.
@@ -148,7 +148,7 @@ impl Event {
         match self {
             Self::Fault(fault, _) => format!("fault: {fault:?}"),
             Self::Heal => "heal".to_owned(),
-            Self::Upgrade(_) => "upgrade the next node".to_owned(),
+            Self::Upgrade => "upgrade all nodes".to_owned(),
             Self::Start(node) => format!("start node-{}", node + 1),
             Self::Broken { from, to, .. } => format!("link {} to {} broke", from + 1, to + 1),
             Self::Frame { from, to, bytes, .. } => {

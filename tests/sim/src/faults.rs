@@ -57,7 +57,7 @@ impl World {
             Fault::Drain => self.some_running().map(|node| self.drain(node)).is_some(),
             Fault::Join => {
                 let node = self.nodes.len();
-                self.nodes.push(SimNode::new(node, self.protocols_of_new_node()));
+                self.nodes.push(SimNode::new(node));
                 self.start(node);
                 true
             }
@@ -224,8 +224,8 @@ impl World {
     /// Ends a node, and gives it an empty disk.
     pub(crate) fn replace_disk(&mut self, node: usize) {
         self.end(node);
-        let SimNode { boot, clock_ms, protocols, .. } = self.nodes[node];
-        self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node, protocols) };
+        let SimNode { boot, clock_ms, .. } = self.nodes[node];
+        self.nodes[node] = SimNode { boot, clock_ms, ..SimNode::new(node) };
         self.copies.remove_node(node, true);
         self.replaced = Some(node);
         self.lost_tombstones = self.copies.tombstones.keys().copied().collect();

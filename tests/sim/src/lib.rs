@@ -50,7 +50,6 @@ mod stream;
 pub mod traffic;
 mod twins;
 mod upgrade;
-mod versions;
 mod world;
 
 pub use aim::aimed_at;
@@ -67,5 +66,5 @@ pub use scenario::{Fault, Lasting, Retention, Scenario, Spilling, Strike, Views}
 pub use scratch::BadScratch;
 pub use shrink::{Shrunk, shrink};
 pub use sql::{Changes, Metering, Statements};
-pub use versions::Upgraded;
+pub use upgrade::Upgraded;
 pub use world::World;

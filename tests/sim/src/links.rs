@@ -114,7 +114,6 @@ impl World {
         let (message, tail) = frame::decode::<LinkFrame>(&bytes.slice(frame::PREFIX_BYTES..))
             .expect("nodes send whole frames");
         if let LinkFrame::Message { seq, message } = message {
-            self.check_readable(to, &message, &tail);
             self.strike_phase(from, to, &message, &tail);
             if let Some(traffic) = &self.traffic {
                 traffic.borrow_mut().note(from, to, (&message, &tail), bytes.len());

@@ -15,7 +15,6 @@ use cortado_membership::{
     DetectorConfig, Identity, KnownPeer, Membership, Profile, next_generation,
 };
 use cortado_protocol::entry::Entry;
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{LogId, NodeId};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -45,8 +44,6 @@ pub(crate) struct Process {
 pub(crate) struct SimNode {
     pub(crate) id: NodeId,
     pub(crate) index: usize,
-    /// The versions that its program speaks.
-    pub(crate) protocols: Protocols,
     pub(crate) storage: Arc<MemStorage>,
     pub(crate) process: Option<Process>,
     /// Number of its process starts: events of an earlier one are stale.
@@ -127,11 +124,10 @@ fn log_config(reserve_bytes: u64) -> LogConfig {
 }
 
 impl SimNode {
-    pub(crate) fn new(index: usize, protocols: Protocols) -> Self {
+    pub(crate) fn new(index: usize) -> Self {
         Self {
             id: node_id(index),
             index,
-            protocols,
             storage: Arc::new(MemStorage::new()),
             process: None,
             boot: 0,
@@ -162,8 +158,7 @@ impl SimNode {
         self.workers = [Duration::ZERO; 2];
         let generation = next_generation(self.generation, unix_ms);
         self.generation = Some(generation);
-        let protocols = self.protocols;
-        let config = Config { node: self.id, boot: generation, protocols, ..config.clone() };
+        let config = Config { node: self.id, boot: generation, ..config.clone() };
         let mut core = Core::new(config, Streams::default());
         for (file, (_, bytes)) in &self.files {
             core.restore_state(*file, bytes).expect("a file is as it was saved");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::checked::Checked;
 use crate::scenario::Fault;
 use crate::sql::{Changes, Statements};
-use crate::versions::Upgraded;
+use crate::upgrade::Upgraded;
 
 /// How a run ended.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,6 +35,6 @@ pub struct Outcome {
     pub frames: u64,
     /// The longest time from a client's first question to its result.
     pub slowest: Duration,
-    /// What it has seen of versions.
+    /// What it has seen of an upgrade.
     pub upgraded: Upgraded,
 }

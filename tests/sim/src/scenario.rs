@@ -97,8 +97,6 @@ pub struct Scenario {
     pub publishers: usize,
     /// Whether the stream has columns and views instead of windows.
     pub views: Option<Views>,
-    /// When a statement corrects events of that stream.
-    pub correction: Option<Duration>,
     /// Whether its views may be replaced, and it may be vacuumed.
     pub changes: bool,
     /// Whether the publishers come one after the other, with few batches each.
@@ -176,11 +174,9 @@ pub struct Scenario {
     pub index: usize,
     /// Share of syncs after which a log reclaims as much space as an idle one.
     pub idle_logs: f64,
-    /// When a rolling upgrade begins, and the time between two nodes. Without one, all nodes are new.
-    pub upgrade: Option<(Duration, Duration)>,
-    /// Whether all nodes are old, although there is no upgrade.
-    pub stays_old: bool,
-    /// The rules of the jobs and schema sets that begin before its end. They stand for the work of earlier releases.
+    /// When all nodes restart for an upgrade.
+    pub upgrade: Option<Duration>,
+    /// The rules of the jobs and schema sets that begin before that. They stand for the work of earlier releases.
     pub old_rules: Rules,
     /// A fault of the program itself, to see whether it is found.
     pub planted: Option<PlantedBug>,
@@ -212,7 +208,6 @@ impl Scenario {
             quick: false,
             publishers: 0,
             views: None,
-            correction: None,
             changes: false,
             short: false,
             retention: Retention::None,
@@ -251,7 +246,6 @@ impl Scenario {
             index: 1 << 26,
             idle_logs: 0.0,
             upgrade: None,
-            stays_old: false,
             old_rules: Rules::V1,
             planted: None,
         }

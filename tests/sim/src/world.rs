@@ -13,7 +13,6 @@ use cortado_core::Core;
 use cortado_core::task::execute;
 use cortado_core::{Budget, Config, Effect, Input};
 use cortado_protocol::topology::MemberMap;
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{EntryKey, JobId, LogId, frame};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -35,7 +34,7 @@ use crate::scenario::{Fault, Scenario, Spilling};
 use crate::sql::{History, Journal, loader, writer};
 use crate::stream::{StreamClients, Webhook};
 use crate::traffic::Traffic;
-use crate::versions::{OLD, Upgraded};
+use crate::upgrade::Upgraded;
 
 /// A simulated cluster with its clients.
 pub struct World {
@@ -160,7 +159,6 @@ impl World {
             rereplicate_after: scenario.rereplicate_after,
             memory: memory(&scenario),
             program: String::new(),
-            protocols: Protocols::ALL,
             job_ttl: scenario.job_ttl.unwrap_or(Duration::from_secs(86_400)),
             streams: cortado_core::StreamLimits::default(),
             planted: scenario.planted,
@@ -202,13 +200,11 @@ impl World {
             clients.extend(analyst.map(Box::new).map(Actor::Analyst));
             clients.push(Actor::Owner(Box::new(owner)));
         }
-        let protocols =
-            if scenario.upgrade.is_some() || scenario.stays_old { OLD } else { Protocols::ALL };
         Self {
             now: Duration::ZERO,
             rng,
             config,
-            nodes: (0..scenario.nodes).map(|node| SimNode::new(node, protocols)).collect(),
+            nodes: (0..scenario.nodes).map(SimNode::new).collect(),
             scenario,
             lost: BTreeSet::new(),
             cut_off: BTreeSet::new(),
@@ -259,8 +255,8 @@ impl World {
         for (at, fault) in self.scenario.faults.clone() {
             self.plan(at, Event::Fault(fault, None));
         }
-        if let Some((at, pause)) = self.scenario.upgrade {
-            self.plan(at, Event::Upgrade(pause));
+        if let Some(at) = self.scenario.upgrade {
+            self.plan(at, Event::Upgrade);
         }
     }
 
@@ -360,7 +356,7 @@ impl World {
     fn happen(&mut self, event: Event) {
         match event {
             Event::Start(node) => self.start(node),
-            Event::Upgrade(pause) => self.upgrade_next(pause),
+            Event::Upgrade => self.upgrade(),
             Event::Step(number) => self.take_step(number),
             Event::Fault(fault, aim) => {
                 self.aim = aim;
@@ -413,7 +409,7 @@ impl World {
             Event::Hello { from, to, conn } => {
                 if let Some(link) = self.net.link(from, to, conn) {
                     let (hello, terms) = link.hello.clone();
-                    self.input(to, Input::Terms(hello.node, Some(terms)));
+                    self.input(to, Input::Terms(hello.node, terms));
                     self.input(to, Input::Inbound(conn, hello));
                 }
             }
@@ -421,7 +417,7 @@ impl World {
                 if let Some(link) = self.net.link(from, to, conn) {
                     link.up = true;
                     let (hello, terms) = *hello;
-                    self.input(from, Input::Terms(hello.node, Some(terms)));
+                    self.input(from, Input::Terms(hello.node, terms));
                     self.input(from, Input::LinkUp(hello));
                 }
             }
@@ -579,10 +575,6 @@ impl World {
             Effect::Purge { ticket, records } => self.purge(node, ticket, *records),
             Effect::Release(segment) => self.release(node, segment),
             Effect::Save { ticket, file, offset, bytes } => {
-                assert!(
-                    offset == 0 || self.nodes[node].protocols.newest > 24,
-                    "0.2.0 reads no appends"
-                );
                 self.nodes[node].catalog.begin(file, ticket, offset, &bytes);
                 let delay = self.delay(100, self.scenario.round_trip.map_or(20_000, |_| 0));
                 self.plan(delay, Event::Saved { node, boot, ticket, file, bytes });

@@ -85,18 +85,9 @@ fn views_are_the_models_under_mixed_faults() {
     for seed in 0..40 {
         all += run(seed, Scenario::with_views(seed)).views;
     }
-    // Few drawn runs have an event for a retired window. Here most corrections come that late.
-    for seed in 0..5 {
-        let (lasting, correction) = (Some(Lasting::Mixed), Some(Duration::from_secs(15)));
-        let (head_start, pace) = (Duration::from_secs(1), Duration::ZERO);
-        let views = Some(Views { round_part: 2 << 20, head_start, pace });
-        let crashing = Scenario::calm(3, 0).with(seed, Fault::Crash, 2);
-        let retiring = Scenario { publishers: 3, retention: Retention::Time, lasting, ..crashing };
-        all += run(seed, Scenario { views, correction, ..retiring }).views;
-    }
-    let Checked { rows, deletions, snapshots, queries, scans, too_late, corrected, parts } = all;
+    let Checked { rows, deletions, snapshots, queries, scans, too_late, parts } = all;
     assert!(rows > 1_000 && snapshots > 100 && queries > 100, "{all:?}");
-    assert!(deletions > 0 && scans > 0 && too_late > 0 && corrected > 0 && parts > 0, "{all:?}");
+    assert!(deletions > 0 && scans > 0 && too_late > 0 && parts > 0, "{all:?}");
 }
 
 #[test]
@@ -123,19 +114,6 @@ fn views_outlast_a_lost_host_and_a_second_coordinator_in_each_phase() {
             assert_eq!((0..40).filter(is_struck).take(2).count(), 2, "{fault:?} while {stage}");
         }
     }
-}
-
-#[test]
-fn views_get_their_shards_through_a_fault_at_any_step() {
-    let (ms, mut struck) = (Duration::from_millis, 0);
-    for seed in 0..24 {
-        let views = Some(Views { round_part: 1 << 10, head_start: ms(1_000), pace: ms(500) });
-        let scenario = Scenario { publishers: 3, views, ..Scenario::calm(3, 0) };
-        let outcome = run(seed, scenario.with_resharding(seed));
-        assert!(outcome.views.rows > 0 && outcome.views.queries > 0, "seed {seed}");
-        struck += outcome.seen.len();
-    }
-    assert!(struck >= 12, "{struck}");
 }
 
 #[test]
@@ -242,13 +220,12 @@ fn views_close_although_the_clock_of_their_coordinator_is_behind() {
     assert!(run(162, Scenario::with_views(162)).views.rows > 0);
 }
 
-/// Each run also checks that no old node is sent a new message or record.
 #[test]
-fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {
+fn an_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_answers() {
     let (ms, mut with_both_rules) = (Duration::from_millis, 0);
     for seed in 0..25 {
         let scenario = Scenario {
-            upgrade: Some((ms(1_500), ms(700))),
+            upgrade: Some(ms(4_000)),
             begin: ms(500)..ms(900),
             upload: ms(8_000),
             publishers: 12,
@@ -258,13 +235,12 @@ fn a_rolling_upgrade_of_five_nodes_under_uploads_and_a_stream_gives_the_models_a
             ..Scenario::calm(5, 2)
         };
         let upgraded = run(seed, scenario).upgraded;
-        assert_eq!(upgraded.nodes, 5, "seed {seed}");
-        assert!(upgraded.batches > 0 && upgraded.event_batches > 0, "seed {seed}: {upgraded:?}");
+        assert!(upgraded.has_happened, "seed {seed}");
         let (of_jobs, of_sets) = upgraded.rules();
         assert_eq!(of_jobs, [Rules::V1].into(), "seed {seed}");
         with_both_rules += usize::from(of_sets == [Rules::V1, Rules::NEWEST].into());
     }
-    // The last node may come back after the last schema set.
+    // A stream may end before its last schema set.
     assert!(with_both_rules >= 3, "only {with_both_rules} streams got the new rules");
 }
 
@@ -622,13 +598,6 @@ fn a_grant_and_a_revocation_hold_for_the_next_statement_at_any_node() {
 }
 
 #[test]
-fn the_first_commit_of_an_outbox_keeps_the_correction_of_the_last_lane() {
-    for seed in [9_800_140, 9_800_321] {
-        assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);
-    }
-}
-
-#[test]
 fn a_lane_and_an_outbox_that_open_together_lose_no_update() {
     let seed = 11_000_090;
     assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);
@@ -704,11 +673,6 @@ fn a_compaction_ends_although_a_successor_takes_over_runs() {
 #[test]
 fn a_coordinator_that_lacks_the_entry_of_a_succession_keeps_the_successor() {
     run(21_003_334, Scenario::of_seed(21_003_334));
-}
-
-#[test]
-fn a_node_with_a_new_disk_does_not_say_that_the_cluster_is_not_upgraded() {
-    run(21_009_775, Scenario::of_seed(21_009_775));
 }
 
 #[test]

@@ -49,12 +49,6 @@ impl Cluster {
         Self::empty().with(nodes, &[])
     }
 
-    /// Starts a cluster whose nodes speak no newer protocol than this one, until they are started again.
-    #[must_use]
-    pub fn up_held(nodes: usize, protocol: u32) -> Self {
-        Self::empty().started(nodes, |up| up.env("CORTADO_MAX_PROTOCOL", protocol.to_string()))
-    }
-
     /// Starts a cluster whose nodes restart dead nodes.
     #[must_use]
     pub fn up_reviving(nodes: usize) -> Self {

@@ -2,6 +2,9 @@
 
 use std::ops::Deref;
 use std::path::PathBuf;
+use std::sync::Arc;
+
+use cortado_log::{FileStorage, Storage};
 
 use super::ports::{self, Claim};
 use super::preload::compile;
@@ -46,6 +49,15 @@ impl Released {
             old_url,
         });
         Self { cluster, webhook, _claims: claims }
+    }
+
+    /// Migrates the data folders, so that a node starts without waiting for the others.
+    pub fn migrate(&self) {
+        for node in self.nodes() {
+            let storage = FileStorage::open(&node.path().join("data")).expect("no node runs");
+            let storage: Arc<dyn Storage> = Arc::new(storage);
+            cortado_upgrade::upgrade(&storage, node.name()).expect("a release has written it");
+        }
     }
 
     /// Starts the nodes that do not run, with `cortado local up`.

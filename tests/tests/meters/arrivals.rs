@@ -151,16 +151,3 @@ fn only_the_time_of_events_has_a_default(cluster: Cluster) {
         .run()
         .exits(2, &["only CREATE STREAM"]);
 }
-
-#[test]
-fn the_default_waits_for_the_upgrade() {
-    let meter = Meter::on(Cluster::up_held(1, 24), &["SELECT 1"]);
-    let why = ["DEFAULT now() needs protocol 25"];
-    meter.sql(STREAM).run().exits(2, &why);
-    let plan = "name = 'usage'\n[stream]\nid = 'id'\ntime = 't'\n[[columns]]\nname = 't'\ntype = 'timestamp'\ndefault = 'now()'";
-    meter
-        .cluster
-        .cortado(&["events", "start", &meter.write("plan.toml", plan)])
-        .run()
-        .exits(2, &why);
-}

@@ -5,7 +5,6 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use cortado_protocol::PROTOCOL_VERSION;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::cluster::{
@@ -276,25 +275,6 @@ fn a_backup_writes_what_is_new_and_damage_is_named() {
     )
     .run()
     .exits(2, &["admin"]);
-}
-
-#[test]
-fn a_backup_needs_the_protocol_that_was_in_force_and_no_newer_one() {
-    let held = Cluster::up_held(1, PROTOCOL_VERSION - 1);
-    let meter = Meter::on(held, &["CREATE TABLE a AS SELECT 1 AS n"]);
-    let target = Target::new();
-    target.create(&meter);
-    meter.cluster.kill("node-1");
-    meter.cluster.start("node-1");
-    meter.csv("UPDATE a SET n = 2");
-    target.create(&meter);
-    drop(meter);
-
-    let meter = Meter::on(Cluster::up_held(1, PROTOCOL_VERSION - 1), &["SHOW TABLES"]);
-    let needs = format!("needs protocol {PROTOCOL_VERSION}");
-    target.run(Some(&meter.cluster), &["restore"]).exits(2, &[&needs, "nothing was restored"]);
-    target.run(Some(&meter.cluster), &["restore", "--backup", "1"]).ok();
-    assert_eq!(meter.csv("FROM a"), ["1"]);
 }
 
 #[test]

@@ -89,18 +89,3 @@ fn restored_constraints_refuse_statements_and_make_dead_letters_of_posts() {
     );
     meter.events(&["check"]);
 }
-
-#[test]
-fn no_node_of_the_last_release_gets_what_it_would_ignore() {
-    let meter = Meter::on(Cluster::up_held(1, 24), &["CREATE TABLE t (n bigint)"]);
-    meter.write("n.csv", "n\n1\n");
-    for sql in [
-        CREDITS,
-        &stream(),
-        "ALTER TABLE t ADD CHECK (n > 0)",
-        "WITH a AS (DELETE FROM t) INSERT INTO t FROM 'n.csv'",
-    ] {
-        meter.sql(sql).run().exits(2, &["needs protocol 25"]);
-    }
-    assert_eq!(meter.csv("WITH a AS (INSERT INTO t VALUES (2) RETURNING n) FROM a"), ["2"]);
-}

@@ -113,7 +113,7 @@ fn ask(meter: &Meter, request: CatalogRequest) -> ClientResponse {
 
 fn list(meter: &Meter) -> Objects {
     match ask(meter, CatalogRequest::LIST) {
-        ClientResponse::Objects(Some(objects)) => objects,
+        ClientResponse::Listing(listing) => listing.objects,
         other => panic!("{other:?}"),
     }
 }
@@ -138,7 +138,7 @@ fn unpin(meter: &Meter) {
     let edits = objects.into_iter().map(edit).collect();
     let commit =
         Commit { id: version, snapshot: version, sent_after: version, edits, ..Commit::default() };
-    let verdict = ask(meter, CatalogRequest::Commit(commit.into()));
+    let verdict = ask(meter, CatalogRequest::Transact(Box::new(commit.into())));
     assert!(format!("{verdict:?}").contains("Committed"), "{verdict:?}");
 }
 
@@ -184,13 +184,5 @@ fn a_restored_plain_view_reads_the_restored_stream(cluster: Cluster) {
     );
     backup(&["restore", &vault]);
     check(&meter, "present", 1_007);
-    check(&meter, "invoice", 1_000);
-}
-
-#[test]
-fn until_all_nodes_are_upgraded_a_view_that_a_plain_view_reads_keeps_its_name() {
-    let meter = billed(Cluster::up_held(1, 24));
-    meter.csv("REFRESH MATERIALIZED VIEW tokens");
-    meter.sql(SWAP).run().exits(2, &["only once all nodes are upgraded"]);
     check(&meter, "invoice", 1_000);
 }

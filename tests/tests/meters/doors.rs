@@ -180,13 +180,9 @@ fn copy_checks_its_header_and_reads_other_encodings(cluster: Cluster) {
 }
 
 #[test]
-fn nested_columns_of_parquet_are_texts_until_all_nodes_are_upgraded() {
-    for (protocol, expected) in
-        [(24, "text,\"{1,9007199254740993}\""), (25, "bigint[],\"{1,9007199254740993}\"")]
-    {
-        let meter = Meter::on(Cluster::up_held(1, protocol), &["SELECT 1"]);
-        std::fs::copy(BILL, meter.cluster.path("bill.parquet")).unwrap();
-        let query = "CREATE TABLE t AS FROM 'bill.parquet'; SELECT pg_typeof(hours), hours FROM t WHERE id = 'a'";
-        assert_eq!(meter.csv(query), [expected]);
-    }
+fn a_list_of_parquet_is_an_array_in_a_table() {
+    let meter = Meter::on(Cluster::up(1), &["SELECT 1"]);
+    std::fs::copy(BILL, meter.cluster.path("bill.parquet")).unwrap();
+    let query = "CREATE TABLE t AS FROM 'bill.parquet'; SELECT pg_typeof(hours), hours FROM t WHERE id = 'a'";
+    assert_eq!(meter.csv(query), ["bigint[],\"{1,9007199254740993}\""]);
 }

@@ -222,18 +222,6 @@ fn a_summed_column_becomes_fractional(cluster: Cluster) {
     meter.events(&["check"]);
 }
 
-#[test]
-fn before_protocol_25_no_change_loses_history() {
-    let meter = with_history(Cluster::up_held(1, 24), &[MONTHLY]);
-    let narrow = MONTHLY.replace("GROUP", "WHERE tokens > 5 GROUP");
-    let respelled = MONTHLY.replace("sum(tokens)", "sum(tokens::decimal(30, 2))");
-    for refused in [&narrow, &respelled, "ALTER STREAM usage ALTER COLUMN tokens TYPE numeric"] {
-        meter.sql(refused).run().exits(2, &["protocol 25"]);
-    }
-    meter.csv(&MONTHLY.replace("AS n", "AS n, count(*) AS calls"));
-    assert_eq!(meter.csv("SELECT n, calls FROM monthly ORDER BY month"), ["10,", "1100,", "5,1"]);
-}
-
 fn a_failing_expression_breaks_only_its_column_and_its_row_can_be_deleted(cluster: Cluster) {
     let view = MONTHLY.replace("AS n", "AS n, 100 / (sum(tokens) - 10) AS rate");
     let meter = with_history(cluster, &[&view]);

@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cortado::sql::{Options, Session};
-use cortado_protocol::PROTOCOL_VERSION;
 use cortado_sdk::ambient::{self, Ambient};
 use serde_json::{Value, json};
 use tests::cluster::{Cortado, Postgres, Released, path_text, wait_for};
@@ -27,7 +26,7 @@ fn await_upgrade(cluster: &Released) {
         let nodes = cluster.json(&["nodes"]);
         let are_refilled = nodes["members"].as_array()?.iter().all(|node| node["reason"].is_null());
         let are_in = nodes["tolerance"]["out"] == json!([]) && nodes["tolerance"]["losses"] == 1;
-        (nodes["protocol"] == PROTOCOL_VERSION && are_in && are_refilled).then_some(())
+        (are_in && are_refilled).then_some(())
     });
 }
 

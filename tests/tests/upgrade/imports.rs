@@ -31,6 +31,7 @@ pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
 pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Released) {
     // Each disk fills while its node is alone. Together they would compact, and a log that has just written takes some
     // more bytes before it looks at the free space again.
+    cluster.migrate();
     cluster.start("node-1");
     cluster.chaos(&["disk-full", "node-1", "--for", "10m"]);
     cluster.pause("node-1");

@@ -34,9 +34,6 @@ fn assert_counted(cluster: &Released, events: &[(&str, &str)]) {
 /// Starts the nodes, and waits until they have promised each other today's protocol.
 fn start(cluster: &Released) {
     cluster.start_all();
-    wait_for("the newest protocol", 30, || {
-        (cluster.json(&["nodes"])["protocol"] == cortado_protocol::PROTOCOL_VERSION).then_some(())
-    });
 }
 
 pub(super) fn a_retry_across_the_change_of_rules_counts_once(cluster: &Released) {

@@ -1,6 +1,5 @@
 //! The copy that was acknowledged replaces another content under its number.
 
-use cortado_protocol::PROTOCOL_VERSION;
 use tests::cluster::{Released, wait_for};
 
 use super::answers::{self, also_after_a_restart};
@@ -26,7 +25,7 @@ fn exactly_the_acknowledged_inserts_of_a_partition_count() {
     wait_for("all nodes to count under today's protocol", 90, || {
         let nodes = cluster.json(&["nodes"]);
         let are_refilled = nodes["members"].as_array()?.iter().all(|node| node["reason"].is_null());
-        (nodes["protocol"] == PROTOCOL_VERSION && are_refilled).then_some(())
+        are_refilled.then_some(())
     });
     also_after_a_restart(&cluster, check);
 

@@ -1,6 +1,5 @@
 //! Tables, streams and views keep their rows and owners, and unfinished statements go on.
 
-use cortado_protocol::OLDEST_PROTOCOL;
 use serde_json::Value;
 use tests::cluster::{Cortado, Released, path_text, wait_for};
 
@@ -54,9 +53,6 @@ pub(super) fn tables_streams_and_views_are_as_they_were(cluster: &Released) {
 
 pub(super) fn tables_wait_for_a_dead_member_until_it_is_forgotten(cluster: &Released) {
     ["node-1", "node-2"].into_iter().for_each(|node| cluster.start(node));
-    wait_for("the old protocol to end", 30, || {
-        (cluster.json(&["nodes"])["protocol"] == OLDEST_PROTOCOL).then_some(())
-    });
     let listed = cluster.cortado(&["sql", "SHOW TABLES", "--timeout", "8"]).run();
     listed.exits(5, &["the catalog begins once all members answer: start node-3"]);
     cluster.cortado(&["forget", "node-3"]).run().ok();

@@ -230,7 +230,6 @@ impl Cluster {
             zones: Default::default(),
             has_parts: !self.shown.is_empty(),
             min_copies: self.min_copies,
-            protocol: PROTOCOL_VERSION,
         }
     }
 

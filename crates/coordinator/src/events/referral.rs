@@ -30,8 +30,7 @@ impl Reads {
         origin @ (node, id): Origin,
         read: Read,
     ) -> Option<ClientResponse> {
-        let may_refer =
-            node != facts.config.node && facts.has_protocol_25() && facts.is_reached_by_all(node);
+        let may_refer = node != facts.config.node && facts.is_reached_by_all(node);
         if !may_refer || self.referred.insert(origin, (read.job, facts.now)).is_some() {
             return self.ask(facts, out, origin, read);
         }
@@ -92,8 +91,7 @@ mod tests {
 
     #[test]
     fn a_doubt_of_the_coordinator_ends_the_read_at_the_clients_node() {
-        let (mut at_a, at_b) = (facts_of(&["a", "b"]), facts_of(&["b", "a"]));
-        at_a.config.protocols.oldest = 25;
+        let (at_a, at_b) = (facts_of(&["a", "b"]), facts_of(&["b", "a"]));
         let (mut coordinator, mut entry, mut out) = (Reads::default(), Reads::default(), outbox());
         let (origin, job, edge) = ((node("b"), 7), JobId(1), Edge::publisher("p", 0));
         let slots = SlotRound::events(SlotSet::first(1), edge, &Coverage::range(0, 1));

@@ -25,10 +25,7 @@ pub(super) fn rename(facts: &Facts, log: &JobLog, name: String) -> Result<JobEnt
     not_ended(log)?;
     let name =
         [log.brief.as_ref().map_or("", |brief| Name::prefix(brief.plan_name())), &name].concat();
-    if name.len() > NAME_BYTES
-        || !is_name(facts, &name[Name::prefix(&name).len()..])
-        || name.is_empty()
-    {
+    if name.len() > NAME_BYTES || !is_name(&name[Name::prefix(&name).len()..]) || name.is_empty() {
         return Err(ClientError::bad_input(format!(
             "the name of a stream has 1 to {NAME_BYTES} letters, digits and '_'"
         )));

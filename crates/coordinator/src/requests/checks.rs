@@ -30,24 +30,19 @@ pub(super) fn check_definition(
         .map_err(|error| ClientError::bad_input(error.message))?;
     let inputs = facts.plans.view_inputs(out, job, &spec.definition, Budget::NEW)?;
     let columns = log.stream().columns(&stream.plan).map_err(ClientError::from)?;
-    // An older node reads a column only as its own type.
-    let typed = columns.typed();
-    let is_readable = |input: &EventColumn| {
-        if facts.has_protocol_25() { columns.can_read(input) } else { typed.contains(input) }
-    };
-    check_inputs(&inputs, &spec.name, is_readable)?;
+    check_inputs(&inputs, &spec.name, |input| columns.can_read(input))?;
     Ok(check_webhook(facts, log, spec)?)
 }
 
 /// Whether a name has only letters, digits and `_`, and so does the schema before it.
-pub(super) fn is_name(facts: &Facts, name: &str) -> bool {
-    let mut parts = name.splitn(if facts.has_protocol_25() { 2 } else { 1 }, '.');
+pub(super) fn is_name(name: &str) -> bool {
+    let mut parts = name.splitn(2, '.');
     parts.all(|part| part.chars().all(|c| c.is_alphanumeric() || c == '_'))
 }
 
 fn check(facts: &Facts, log: &JobLog, spec: &ViewSpec) -> Result<(), ClientError> {
     let ViewSpec { name, definition, .. } = spec;
-    let is_plain = (1..=NAME_BYTES).contains(&name.len()) && is_name(facts, name);
+    let is_plain = (1..=NAME_BYTES).contains(&name.len()) && is_name(name);
     if !is_plain || RESERVED.contains(&name.as_str()) {
         return Err(ClientError::bad_input(format!(
             "the name of a view has 1 to {NAME_BYTES} letters, digits and '_', and is none of {}",

@@ -63,7 +63,7 @@ impl Streams {
                 now(response(ViewResponse::Gaps { late, views }))
             }
             ViewRequest::Acknowledge(gaps) => {
-                let entry = self.running(log, job)?.acknowledge(facts, log.stream(), gaps)?;
+                let entry = self.running(log, job)?.acknowledge(log.stream(), gaps)?;
                 Answer::Record(entry.into())
             }
             ViewRequest::Alter(view, options) => {

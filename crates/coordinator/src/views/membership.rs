@@ -75,16 +75,11 @@ impl Maintenance<'_> {
     fn heritage_of(&self, view: &StoredView) -> Option<Heritage> {
         let succession = view.succession.as_ref()?;
         let is_whole = self.log.views.get(succession.of)?.spec.definition == view.spec.definition;
-        let (forgotten, has_shelves) =
-            (succession.forgotten[..].into(), self.facts.has_protocol_25());
-        Some(Heritage { old: succession.of, is_whole, forgotten, has_shelves })
+        let forgotten = succession.forgotten[..].into();
+        Some(Heritage { old: succession.of, is_whole, forgotten })
     }
 
     pub(super) fn plan_heritages(&mut self) {
-        // A node that has not heard all members yet would drop the states that only protocol 25 keeps.
-        if self.facts.in_force().is_none() {
-            return;
-        }
         for view in self.log.views.all() {
             let succession =
                 self.live.manifest.trees.get(&view.id).and_then(|tree| tree.succession());

@@ -8,7 +8,7 @@ use cortado_core::coordinator::{Outbox, ShardWork, Storage, StreamLog, SweepAnsw
 use cortado_engine::view::Heir;
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::view::ViewId;
-use cortado_stream::{Attachment, Density, OutputBatch, PackedRows};
+use cortado_stream::{Attachment, OutputBatch, PackedRows};
 use cortado_views::{Manifest, Progress, Remaining, Tree};
 
 use super::{Maintenance, query};
@@ -160,8 +160,7 @@ impl Maintenance<'_> {
             ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
         };
         let answers: Vec<SweepAnswer> = errand.round.outputs()?;
-        let density = Density::of(self.facts.has_protocol_25());
-        let entries = pieces_of(&answers, density)?.into_iter().flat_map(|rows| {
+        let entries = pieces_of(&answers)?.into_iter().flat_map(|rows| {
             [own].into_iter().chain(heir).map(move |view| Attachment::Rows {
                 view: view.rows_of,
                 output: view.spec.name.clone(),
@@ -191,13 +190,13 @@ fn may_sweep(tree: &Tree) -> bool {
 }
 
 /// The rows of each entry of a step.
-fn pieces_of(answers: &[SweepAnswer], density: Density) -> Result<Vec<PackedRows>, FrameError> {
+fn pieces_of(answers: &[SweepAnswer]) -> Result<Vec<PackedRows>, FrameError> {
     let pieces = Vec::from_iter(answers.iter().flat_map(|answer| answer.pieces.iter().cloned()));
     if pieces.len() <= 1 || answers.iter().map(|answer| answer.bytes).sum::<u64>() > FEW_BYTES {
         return Ok(pieces);
     }
     let rows: Result<Vec<_>, _> = pieces.iter().map(PackedRows::unpack).collect();
-    Ok(vec![PackedRows::of(&rows?.concat(), density)])
+    Ok(vec![PackedRows::of(&rows?.concat())])
 }
 
 /// Whether a successor goes on with the keys and the readers of a view.

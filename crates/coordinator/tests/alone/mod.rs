@@ -14,7 +14,6 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{
     Publisher, StreamHeader, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, LogId, content_hash};
 
 const START_MS: u64 = 1_700_000_000_000;
@@ -61,7 +60,6 @@ impl Node {
             rereplicate_after: Duration::from_secs(60),
             memory,
             program: String::new(),
-            protocols: Protocols::ALL,
             job_ttl: Duration::from_secs(86_400),
             streams: cortado_core::StreamLimits::default(),
             planted: None,

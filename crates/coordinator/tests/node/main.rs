@@ -21,7 +21,6 @@ use cortado_protocol::{JobId, Rules, content_hash};
 use cortado_stream::time_text;
 
 mod events;
-mod statements;
 
 /// The client whose stream it is.
 const ME: &str = "me";

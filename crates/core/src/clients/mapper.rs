@@ -452,15 +452,11 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
         return out.answer_batch(&batch, BatchOutcome::Retry { reason });
     }
-    if header.is_sparse() && !facts.has_protocol_25() {
-        let reason = "this node has not heard that all members are upgraded".to_owned();
-        return out.answer_batch(&batch, BatchOutcome::Retry { reason });
-    }
     let mapping = mapping(plan, edge, &batch);
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));
     let (plan, header, payload) = (Arc::clone(stream), head.clone(), batch.payload);
-    let (key, carry) = (mapping.key, facts.has_protocol_25());
-    let task = Task::MapEvents { key, plan, slots, schemas, header, payload, carry };
+    let key = mapping.key;
+    let task = Task::MapEvents { key, plan, slots, schemas, header, payload };
     out.run(task, Purpose::Map(mapping));
 }
 

@@ -16,28 +16,14 @@ pub(crate) enum Applied {
     Keep { changed: bool },
 }
 
-pub(crate) fn needs_protocol_25(request: &AccessRequest) -> bool {
-    match request {
-        AccessRequest::Add(token) | AccessRequest::AddWithScram(token, _) => {
-            token.role == Role::Member
-        }
-        other => matches!(other, AccessRequest::AddExpiring(..)),
-    }
-}
-
 /// Applies a request to the list.
-pub(crate) fn apply(access: &mut Access, request: AccessRequest, has_protocol_25: bool) -> Applied {
+pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
     let refuse = |kind, message| {
         Applied::Answer(Box::new(ClientResponse::error(kind, message)), Bytes::new())
     };
     let changed = match request {
-        AccessRequest::List => return list(access, frame::to_postcard(access.scopes())),
-        AccessRequest::ListExpiring => {
+        AccessRequest::List => {
             return list(access, frame::to_postcard(&(access.scopes(), access.expiries())));
-        }
-        _ if !has_protocol_25 && needs_protocol_25(&request) => {
-            let message = "a member's token, or one that expires, needs protocol 25: upgrade all nodes first; see `cortado nodes`";
-            return refuse(ErrorKind::BadInput, message.to_owned());
         }
         AccessRequest::AddExpiring(token, streams, keys, unix_ms) => {
             let id = token.id;
@@ -45,7 +31,7 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest, has_protocol_25
                 Some(keys) => AccessRequest::AddWithScram(token, keys),
                 None => AccessRequest::AddPublisher(token, streams),
             };
-            let applied = apply(access, lasting, has_protocol_25);
+            let applied = apply(access, lasting);
             if matches!(applied, Applied::Keep { changed: true }) {
                 access.expire_at(id, unix_ms);
             }

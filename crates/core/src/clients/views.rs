@@ -52,8 +52,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         }
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
-    let is_forming =
-        facts.recovering().next().is_some() && facts.agreement.fixed().is_none() && away.is_empty();
+    let is_forming = facts.recovering().next().is_some() && !facts.has_begun() && away.is_empty();
     let away = facts.lacks_members();
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);
@@ -91,11 +90,11 @@ pub(crate) fn explain_recovery(facts: &Facts, response: &mut ClientResponse) {
     }
 }
 
-/// The version in force, and the terms of the members.
+/// The terms of the members.
 pub(crate) fn versions(facts: &Facts) -> Versions {
     let terms = |node: &NodeId| Some((*node, facts.agreement.terms(*node)?.clone()));
     let members = facts.told.known.iter().filter_map(terms).collect();
-    Versions { in_force: facts.in_force(), members }
+    Versions { members }
 }
 
 /// The owners of each slot; `moves` are the entries still to be moved, by job and owner.

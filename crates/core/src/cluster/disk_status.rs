@@ -119,13 +119,7 @@ impl DiskStatuses {
 
     /// This node's disk status, if the peer has to be sent it. Its link has dropped messages `losses` times.
     pub(crate) fn due(&mut self, facts: &Facts, peer: NodeId, losses: u64) -> Option<DiskStatus> {
-        let is_too_old = || {
-            facts.agreement.terms(peer).map_or_else(
-                || facts.agreement.misfit(peer).is_some(),
-                |terms| terms.protocols.newest < facts.config.protocols.oldest,
-            )
-        };
-        if self.told.get(&peer) == Some(&losses) && !self.behind.contains(&peer) || is_too_old() {
+        if self.told.get(&peer) == Some(&losses) && !self.behind.contains(&peer) {
             return None;
         }
         self.behind.remove(&peer);

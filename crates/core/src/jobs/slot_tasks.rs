@@ -461,7 +461,7 @@ impl SlotTasks {
                 }
                 self.all.remove(&key);
                 let outputs = Vec::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
-                return send_outputs(facts, out, key, job, &outputs);
+                return send_outputs(out, key, job, &outputs);
             }
             Kind::Events(before_ms) => {
                 let entries = facts.located(job, needs.iter(), slots);

@@ -72,8 +72,6 @@ pub enum Task {
         header: StreamHeader,
         /// The events, one a line.
         payload: Bytes,
-        /// Whether the deltas carry the values of the columns.
-        carry: bool,
     },
     /// Compute some partitions of a stage.
     Stage {
@@ -382,11 +380,9 @@ fn perform(task: Task, demand: Demand, records: &dyn Records) -> TaskOutput {
                 .map(|outputs| TaskOutput::Outputs(outputs.into()))
         }
         Task::Shards(task) => task.run(records).map(TaskOutput::Outputs),
-        Task::MapEvents { key, plan, slots, schemas, header, payload, carry } => {
-            Ok(TaskOutput::Mapped(map_carrying(
-                &plan, &schemas, slots, &header, key.number, &payload, carry,
-            )))
-        }
+        Task::MapEvents { key, plan, slots, schemas, header, payload } => Ok(TaskOutput::Mapped(
+            map_carrying(&plan, &schemas, slots, &header, key.number, &payload, true),
+        )),
         Task::Stream(_, task) => task::execute(task, records).map(TaskOutput::Stream),
         Task::Blocks(reading) => reading.run(records).map(TaskOutput::Loaded),
         Task::Export(wanted, slots, offset) => {

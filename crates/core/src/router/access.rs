@@ -23,11 +23,7 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        if tokens::needs_protocol_25(&request) {
-            self.fix_protocol();
-        }
-        let has_protocol_25 = self.facts.has_protocol_25();
-        match tokens::apply(&mut self.facts.access, request, has_protocol_25) {
+        match tokens::apply(&mut self.facts.access, request) {
             Applied::Answer(response, tail) => self.out.reply_with(ticket, *response, tail),
             Applied::Keep { changed } => {
                 if changed {

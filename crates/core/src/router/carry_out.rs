@@ -59,13 +59,11 @@ impl Core {
         // The node that waits for an answer may see this one although this one does not see it, if their
         // views change one after the other, or its membership datagrams get lost.
         let answers = matches!(message, PeerMessage::Answer { .. } | PeerMessage::JobIs { .. });
-        // A misfit is sent no data, but it has to learn that it is one.
-        let of_versions = matches!(message, PeerMessage::InForce(_) | PeerMessage::Unknown);
-        let is_linked = (answers || of_versions) && self.facts.peers.is_linked(to);
+        let is_linked = answers && self.facts.peers.is_linked(to);
         if !is_linked && !self.facts.members.is_reachable(to) {
             return;
         }
-        if let Some(preface) = self.preface(to, &message) {
+        if let Some(preface) = self.preface(to) {
             self.push(to, preface, &Bytes::new());
         }
         self.push(to, message, &tail);

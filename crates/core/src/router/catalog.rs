@@ -51,6 +51,7 @@ impl Core {
     /// A peer that does not know of its loss yet may still speak under its old voter id.
     pub(super) fn on_catalog_message(&mut self, from: NodeId, tail: &[u8]) {
         if !self.facts.peers.lost().contains(&from) {
+            self.facts.is_catalog_wanted = true;
             self.facts.catalog.receive(from, tail);
             self.advance_catalog();
         }
@@ -77,15 +78,10 @@ impl Core {
         caller: Caller,
         request: CatalogRequest,
     ) {
-        self.fix_protocol();
+        self.facts.is_catalog_wanted = true;
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         match request {
-            CatalogRequest::Transact(_) | CatalogRequest::Note(_)
-                if !self.facts.has_protocol_25() =>
-            {
-                return self.out.reply(ticket, requests::not_upgraded());
-            }
-            CatalogRequest::List { .. } | CatalogRequest::Read { .. } if self.reads_stale() => {
+            CatalogRequest::Read { .. } if self.reads_stale() => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
             CatalogRequest::Read { may_lag: true, .. } if self.facts.catalog.state().is_some() => {
@@ -140,16 +136,12 @@ impl Core {
         }
     }
 
-    /// The protocol is fixed before a message says that the catalog is in force.
     pub(super) fn advance_catalog(&mut self) {
         let view = surroundings::view(&self.facts);
         let mut outputs = self.facts.catalog.advance(&view);
         if self.facts.catalog.owes_promise() && !self.changes_released_tables() {
             self.facts.catalog.promise(&view, surroundings::released(&self.facts));
             outputs.extend(self.facts.catalog.advance(&view));
-        }
-        if self.facts.catalog.is_in_force() {
-            self.fix_protocol();
         }
         let mut ready = Vec::new();
         for output in outputs {

@@ -40,7 +40,6 @@ fn state_files_have_their_released_bytes() {
         (StateFile::Retention, retention().encode()),
         (StateFile::Access, encode(&mut golden, &access())),
         (StateFile::Crashes, encode(&mut golden, &crashes())),
-        (StateFile::Protocol, encode(&mut golden, &23_u32)),
         (StateFile::Marks, encode(&mut golden, &marks())),
         (StateFile::Map, encode(&mut golden, &member_map())),
     ];
@@ -48,6 +47,8 @@ fn state_files_have_their_released_bytes() {
         golden.bytes(&file.name(), bytes);
         assert_eq!(saved(restored(*file, bytes), *file).as_ref(), Some(bytes), "{file:?}");
     }
+    // No node needs this file.
+    golden.released("protocol");
     let mut scoped = Access::default();
     let token =
         Token { id: 3, hash: [7; 32], name: "app".to_owned(), role: Role::Publisher, made_ms: 8 };
@@ -101,11 +102,6 @@ fn votes_on_seals_have_their_released_bytes() {
     let mut retention = retention();
     retention.consider(JOB, publisher, proposal.clone());
     retention.consider(JOB, publisher, Proposal { ballot: Ballot { number: 4, by }, seal: None });
-
-    let mut golden = Golden::new(Format::Protocol, "votes");
-    golden.value("Freeze", &proposal);
-    golden.value("Frozen", retention.vote(JOB, publisher).unwrap());
-    golden.check();
 
     let (mut golden, bytes) = (Golden::new(Format::State, "votes"), retention.encode());
     golden.bytes("retention with a vote", &bytes);

@@ -43,12 +43,16 @@ impl Core {
         self.links.resume(peer)
     }
 
+    /// The members of its roster that are not out.
+    pub fn counted_members(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.facts.roster.known()
+    }
+
     /// The hello this node says to a peer it dials.
     #[must_use]
     pub fn hello(&self, seq: u64) -> Hello {
         let config = &self.facts.config;
         Hello {
-            version: config.protocols.newest,
             cluster: config.cluster.clone(),
             node: config.node,
             boot: match config.planted {

@@ -160,7 +160,6 @@ impl Core {
             }
             self.answers.wait_for_entry(client, job, says.number());
         }
-        self.fix_protocol();
         self.coordination.open(self.facts.now, job);
         self.replicate(entry, Asker::Coordinator);
     }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::peer::{Fact, Hello, PeerMessage, RosterNews};
+use cortado_protocol::version::Terms;
 
 use super::Core;
 use crate::clients::views;
@@ -25,16 +26,21 @@ impl Core {
         if self.facts.roster.see(now, &self.facts.told, made_for) {
             self.save_roster();
         }
-        self.leave_outdated_protocol();
         self.take_members();
         for (conn, hello) in self.links.take_early(&self.facts.told.reachable) {
             self.welcome(conn, &hello);
         }
     }
 
+    /// A peer has greeted this node: it may fit now, or fit no more.
+    pub(super) fn on_terms(&mut self, peer: NodeId, terms: Terms) {
+        if self.facts.agreement.hear(peer, terms) {
+            self.take_members();
+        }
+    }
+
     pub(super) fn tick_members(&mut self) {
         self.look_at_links();
-        self.tick_protocol();
         self.tick_refill();
         self.tick_map();
     }
@@ -152,9 +158,6 @@ impl Core {
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
     /// a while and has lost what it was sent then (seed 456).
     fn tell_common_facts(&mut self, peer: NodeId) {
-        if let Some(version) = self.facts.agreement.fixed() {
-            self.out.send(peer, PeerMessage::InForce(version));
-        }
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
         if self.facts.catalog.is_in_force() {
             self.out.send_with(peer, PeerMessage::Catalog, self.facts.catalog.hello());

@@ -147,12 +147,8 @@ impl Core {
                 self.go_on_refilling();
             }
             PeerMessage::Proved { epoch } => self.remapping.on_proved(&self.facts, from, epoch),
-            PeerMessage::InForce(version) => self.on_in_force(from, version),
-            PeerMessage::Unknown => self.on_unknown(from, &tail),
             // The acknowledgement is the answer.
             PeerMessage::Ping => {}
-            // Its sender speaks a protocol that this node does not.
-            PeerMessage::LogInDoubt => {}
         }
     }
 }

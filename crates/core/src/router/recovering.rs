@@ -90,11 +90,7 @@ impl Core {
     }
 
     /// What a peer has to know about this node's disk before it reads a message. Links keep their order.
-    pub(super) fn preface(&mut self, to: NodeId, message: &PeerMessage) -> Option<PeerMessage> {
-        // A misfit may not know disk statuses.
-        if matches!(message, PeerMessage::InForce(_) | PeerMessage::Unknown) {
-            return None;
-        }
+    pub(super) fn preface(&mut self, to: NodeId) -> Option<PeerMessage> {
         self.disk_statuses.due(&self.facts, to, self.links.losses(to)).map(PeerMessage::DiskStatus)
     }
 

@@ -14,7 +14,6 @@ use super::restoring::{ExpiryFile, Restoring};
 use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::peers::Peers;
 use crate::cluster::roster::Roster;
-use crate::config::Config;
 use crate::effect::{Effect, StateFile};
 use crate::jobs::log::{JobLog, drops_batches, job_entry};
 use crate::storage::intake;
@@ -48,9 +47,6 @@ impl Core {
             StateFile::Map => self.facts.set_map(frame::from_postcard(bytes)?),
             StateFile::Access => self.facts.access = frame::from_postcard(bytes)?,
             StateFile::Crashes => self.crashes.restore(frame::from_postcard(bytes)?),
-            StateFile::Protocol => {
-                self.facts.agreement.fix(frame::from_postcard(bytes)?);
-            }
             StateFile::Retention => self.restore_retention(Retention::decode(bytes)?),
         }
         Ok(())
@@ -193,7 +189,8 @@ impl Core {
             self.state_files.save(StateFile::Peers, None);
         }
         for file in self.state_files.take_due() {
-            let (offset, bytes) = match takes_appends(&self.facts.config, file) {
+            let (offset, bytes) = match matches!(file, StateFile::Catalog | StateFile::CatalogCopy)
+            {
                 true => self.facts.catalog.next_write(self.state_files.journal(file)),
                 false => (0, self.encode_state(file)),
             };
@@ -219,12 +216,6 @@ impl Core {
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&crashes.open()),
-            StateFile::Protocol => frame::to_postcard(&facts.protocol()),
         }
     }
-}
-
-/// A node that is held at protocol 24 may go back to a release that reads only checkpoints of the catalog.
-fn takes_appends(config: &Config, file: StateFile) -> bool {
-    matches!(file, StateFile::Catalog | StateFile::CatalogCopy) && config.protocols.newest > 24
 }

@@ -7,7 +7,6 @@ use cortado_protocol::{JobId, NodeId, Slot, frame};
 use cortado_views::{Folded, Shuffle, TreeError};
 
 use super::shard_work::{Products, Shipment, split};
-use crate::facts::Facts;
 use crate::jobs::purpose::WorkKey;
 use crate::outbox::Outbox;
 
@@ -26,7 +25,7 @@ pub(crate) fn send(out: &mut Outbox, job: JobId, coordinator: NodeId, parcels: V
     }
 }
 
-/// Does for the answers of protocol 24 what the workers of a direct fold do. Returns their reports.
+/// For views that have no shards yet, does what the workers of a direct fold do. Returns their reports.
 ///
 /// # Errors
 /// If they are no answers to the fold.
@@ -46,14 +45,13 @@ pub fn ship_answers(
 
 /// Small outputs share a message, and a large one takes several.
 pub(crate) fn send_outputs(
-    facts: &Facts,
     out: &mut Outbox,
     (to, attempt): WorkKey,
     job: JobId,
     outputs: &[(Slot, Bytes)],
 ) {
     let bytes: usize = outputs.iter().map(|(_, bytes)| bytes.len()).sum();
-    if outputs.len() > 1 && bytes <= CHUNK_BYTES && facts.has_protocol_25() {
+    if outputs.len() > 1 && bytes <= CHUNK_BYTES {
         return out.send_with(
             to,
             PeerMessage::Outputs { job, attempt },

@@ -23,14 +23,6 @@ pub(crate) fn outdated() -> ClientError {
     ClientError::conflict(message)
 }
 
-/// The answer to a transaction that some member may not be able to read.
-pub(crate) fn not_upgraded() -> ClientResponse {
-    ClientResponse::error(
-        ErrorKind::Unavailable,
-        "this node has not heard yet that all nodes are upgraded",
-    )
-}
-
 /// The answer to a recovery that comes too early.
 pub(crate) fn not_begun() -> ClientResponse {
     ClientResponse::error(
@@ -51,13 +43,6 @@ pub(crate) fn change(facts: &Facts, caller: &Caller, request: &CatalogRequest) -
         Change::Transact { transaction, client }
     };
     match request {
-        // Only that form counts against the client's share.
-        CatalogRequest::Commit(commit) if facts.has_protocol_25() => {
-            Some(transact(Box::new((**commit).clone().into()), client))
-        }
-        CatalogRequest::Commit(commit) => {
-            Some(Change::Transaction { commit: commit.clone(), client })
-        }
         CatalogRequest::Transact(transaction) => Some(transact(transaction.clone(), client)),
         CatalogRequest::Note(note) => Some(Change::Note(Box::new(signed(note)))),
         CatalogRequest::Hold(lease) => Some(Change::Hold(*lease)),
@@ -107,16 +92,8 @@ pub(crate) fn answer(
     request: &CatalogRequest,
 ) -> Result<ClientResponse, Change> {
     let change = match request {
-        CatalogRequest::List { known, .. } | CatalogRequest::Read { known, .. }
-            if *known == Some(state.version()) =>
-        {
+        CatalogRequest::Read { known, .. } if *known == Some(state.version()) => {
             return Ok(ClientResponse::Accepted);
-        }
-        CatalogRequest::List { wanted, .. } => {
-            return Ok(ClientResponse::Objects(Some(list(state, caller, wanted))));
-        }
-        CatalogRequest::Commit(commit) => {
-            return Ok(ClientResponse::Verdict(state.verdict(commit).unwrap_or(Verdict::Unknown)));
         }
         CatalogRequest::Read { wanted, known, .. } => {
             let changed = known
@@ -160,16 +137,12 @@ pub(crate) fn provisional(
     caller: &Caller,
     request: &CatalogRequest,
 ) -> Option<ClientResponse> {
-    let (CatalogRequest::List { wanted, .. } | CatalogRequest::Read { wanted, .. }) = request
-    else {
+    let CatalogRequest::Read { wanted, .. } = request else {
         return None;
     };
     let state = state()?;
     let objects = Objects { is_provisional: true, ..list(&state, caller, wanted) };
-    Some(match request {
-        CatalogRequest::List { .. } => ClientResponse::Objects(Some(objects)),
-        _ => ClientResponse::Listing(with_outboxes(&state, caller, objects)),
-    })
+    Some(ClientResponse::Listing(with_outboxes(&state, caller, objects)))
 }
 
 fn with_outboxes(state: &State, caller: &Caller, objects: Objects) -> Listing {

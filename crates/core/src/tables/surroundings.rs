@@ -28,19 +28,17 @@ pub(crate) fn view(facts: &Facts) -> View {
         },
         has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
         min_copies: config.min_copies.into(),
-        protocol: facts.protocol(),
     }
 }
 
 /// Whether all members answer. A node that expects no others waits until it is used,
 /// because it may be on its way into a cluster.
 pub(crate) fn may_found(facts: &Facts) -> bool {
-    (facts.config.expected_nodes > 1 || facts.agreement.fixed().is_some())
+    (facts.config.expected_nodes > 1 || facts.is_catalog_wanted || facts.has_begun())
         && facts.away() == 0
         && facts.roster.is_known(facts.config.node)
         && facts.unreached().next().is_none()
         && facts.others().all(|peer| facts.peers.is_linked(peer) && facts.roster.is_known(peer))
-        && facts.in_force() >= Some(facts.config.protocols.oldest)
 }
 
 /// Whether this node has a load or a stream, and no catalog.

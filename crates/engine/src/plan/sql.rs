@@ -45,9 +45,7 @@ pub(crate) fn write(
         let (mut planned, named) =
             file_types::settle(catalog, &|catalog: &Catalog| plan(name, &work, catalog))?;
         if catalog.language == Language::V1 {
-            let until = |fault| {
-                format!("until all nodes are upgraded, this cluster {fault}; see `cortado nodes`")
-            };
+            let until = |fault| format!("this job keeps the meaning of release 0.1, which {fault}");
             planned.0.warnings.extend(corrections(&work, catalog).into_iter().map(until));
         }
         let warnings = file_types::mixed_currencies(catalog, &planned);

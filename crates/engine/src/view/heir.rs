@@ -56,23 +56,6 @@ impl<'v> Heir<'v> {
         columns.map(|output| (output.name.to_owned(), self.has_states(&output))).collect()
     }
 
-    /// Whether a node of protocol 24, which compares spellings, also finds that the keys are the same.
-    #[must_use]
-    pub fn has_same_spelling_of_keys(&self) -> bool {
-        self.old.plan.meanings.spelled_keys == self.new.plan.meanings.spelled_keys
-    }
-
-    /// Whether such a node gives the new view all old states, and for each aggregate that means the same. It takes other rows of a
-    /// joined table for other aggregates.
-    #[must_use]
-    pub fn has_same_spelling_of_states(&self) -> bool {
-        let [old, new] = [self.old, self.new].map(|view| &view.plan.meanings.spelled_states);
-        let is_new = |to: usize| !(0..old.len()).any(|from| self.is_same_state(from, to));
-        self.new.joined_tables().is_empty()
-            && old.iter().all(|state| new.contains(state))
-            && new.iter().enumerate().all(|(to, state)| old.contains(state) || is_new(to))
-    }
-
     /// The columns that keep their names, and compute other values from the states of the old view.
     #[must_use]
     pub fn recomputed(&self) -> Vec<&str> {

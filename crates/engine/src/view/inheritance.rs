@@ -36,14 +36,13 @@ pub struct Inheritance<'v> {
     gaps: Vec<Range<i128>>,
     /// For each new column, the first window that can't take an old value by its name.
     named_before: Vec<i64>,
-    has_shelves: bool,
 }
 
 impl<'v> Inheritance<'v> {
     /// The change while the events before a time are retired, in milliseconds since the Unix epoch. `lineage` is that of the
-    /// old view. Without `has_shelves`, it makes only states that nodes of protocol 24 can read.
+    /// old view.
     #[must_use]
-    pub fn new(heir: Heir<'v>, mut lineage: Lineage, retired_ms: i64, has_shelves: bool) -> Self {
+    pub fn new(heir: Heir<'v>, mut lineage: Lineage, retired_ms: i64) -> Self {
         let (view, old, new) = (heir.new, &heir.old_meanings, &heir.new.plan.meanings);
         lineage.rename([&heir.old.plan.meanings, old]);
         lineage.advance([old, new], retired_ms);
@@ -57,7 +56,7 @@ impl<'v> Inheritance<'v> {
             |column: &u64| view.first_open(lineage.since_ms(new.population.meaning_of(*column)));
         let named_before = new.columns.iter().map(since).collect();
         let first_open = view.first_open(retired_ms);
-        Self { heir, lineage, retired_ms, first_open, gaps, named_before, has_shelves }
+        Self { heir, lineage, retired_ms, first_open, gaps, named_before }
     }
 
     /// The new state for the retired events of a key, given the old one. Both may be empty. `has_events` says whether
@@ -79,7 +78,7 @@ impl<'v> Inheritance<'v> {
         }
         if retired.is_empty() || before.inherited.shelf.has_no_events {
             let stays = !retired.is_empty() && self.lacks_events();
-            if self.has_shelves && (has_gap && has_events || stays) {
+            if has_gap && has_events || stays {
                 after.inherited.unknown = self.all_aggregates();
                 after.inherited.shelf.has_no_events = true;
                 after.take(&mut state);
@@ -101,7 +100,6 @@ impl<'v> Inheritance<'v> {
             false => None,
         };
         after.add(&std::mem::take(&mut state))?;
-        let shelf = if self.has_shelves { shelf } else { Shelf::default() };
         after.replace_inherited(row, shelf);
         after.take(&mut state);
         Ok(state)
@@ -218,7 +216,7 @@ impl<'v> Inheritance<'v> {
         // Events that were left out may belong to any key, also to one without a row.
         let aggregates = if self.lacks_events() { &self.all_aggregates() } else { aggregates };
         let unknown = self.heir.unknown_columns(aggregates, before, self.retired_ms);
-        (if self.has_shelves { self.lineage } else { Lineage::default() }, unknown)
+        (self.lineage, unknown)
     }
 }
 

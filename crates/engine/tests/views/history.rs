@@ -25,13 +25,12 @@ struct Retired {
     lineage: Lineage,
     unknown: Vec<UnknownColumns>,
     retired_ms: i64,
-    has_shelves: bool,
 }
 
 impl Retired {
     fn new(query: &str) -> Self {
         let (bench, lineage) = (Bench::new(query, &EVENTS), Lineage::default());
-        Self { bench, lineage, unknown: Vec::new(), retired_ms: 3 * DAY_MS, has_shelves: true }
+        Self { bench, lineage, unknown: Vec::new(), retired_ms: 3 * DAY_MS }
     }
 
     /// Counts more events, and retires ten more days.
@@ -55,8 +54,7 @@ impl Retired {
     fn replace_by(&mut self, definition: &Bytes) -> String {
         let view = View::open(definition).unwrap();
         let heir = Heir::new(&self.bench.view, &view).expect("the keys are the same");
-        let change =
-            Inheritance::new(heir, self.lineage.clone(), self.retired_ms, self.has_shelves);
+        let change = Inheritance::new(heir, self.lineage.clone(), self.retired_ms);
         let (mut states, mut unknown) = (BTreeMap::new(), BTreeSet::new());
         for (key, state) in &self.bench.states {
             let state = change.state(key, state, true).unwrap();
@@ -151,26 +149,6 @@ fn other_spellings_and_guards_keep_a_state() {
         assert_eq!(view.replace(&query(new)), format!("acme,{value}"), "{new:?}");
         assert_eq!(view.warned().is_empty(), !value.is_empty(), "{new:?}");
         assert_eq!((view.replace(&query(old)), view.warned()), (before, vec![]), "{new:?}");
-    }
-}
-
-#[test]
-fn older_nodes_inherit_only_what_is_spelled_alike() {
-    let open = |columns, rest| View::open(&define(&total(columns, rest))).unwrap();
-    let (columns, rest) = ("9 // tokens AS k, sum(tokens * 2)", "WHERE tokens > 1 AND price > 0");
-    let old = open(columns, rest);
-    for (columns, rest, is_alike) in [
-        ("9 // tokens AS other, count(*), sum(tokens * 2) AS n", rest, (true, true)),
-        ("9 // tokens AS k, sum(2 * tokens)", rest, (true, false)),
-        ("9 // tokens AS k, sum(tokens * 2), avg(tokens * 2)", rest, (true, false)),
-        ("9 // tokens AS k, count(*)", rest, (true, false)),
-        (columns, "WHERE price > 0 AND tokens > 1", (true, false)),
-        ("9 // nullif(tokens, 0) AS k, sum(tokens * 2)", rest, (false, true)),
-    ] {
-        let new = open(columns, rest);
-        let heir = Heir::new(&old, &new).unwrap();
-        let found = (heir.has_same_spelling_of_keys(), heir.has_same_spelling_of_states());
-        assert_eq!(found, is_alike, "{columns} {rest}");
     }
 }
 
@@ -286,21 +264,15 @@ fn daily_changes_add_nothing_to_a_row() {
 }
 
 #[test]
-fn shelves_keep_their_bytes_and_older_nodes_get_none() {
+fn shelves_keep_their_bytes() {
     let old = daily(
         "sum(tokens * rate) AS n, median(price) AS m",
         "JOIN rates USING (model) WHERE subject LIKE 'a%'",
     );
-    let [mut newer, mut older] =
-        [true, false].map(|has_shelves| Retired { has_shelves, ..Retired::new(&old) });
-    for view in [&mut newer, &mut older] {
-        view.replace(&daily("max(tokens) AS n", ""));
-        view.replace(&daily("count(*) AS calls", ""));
-    }
-    assert_eq!(content_hash(&newer.stored()), 311_044_403_087_496_330);
-    // No count, one unknown aggregate, its place, and no values.
-    assert_eq!(Vec::from_iter(older.bench.states.into_values()), [[0, 1, 0, 0]]);
-    assert_eq!(older.lineage, Lineage::default());
+    let mut view = Retired::new(&old);
+    view.replace(&daily("max(tokens) AS n", ""));
+    view.replace(&daily("count(*) AS calls", ""));
+    assert_eq!(content_hash(&view.stored()), 311_044_403_087_496_330);
 }
 
 #[test]

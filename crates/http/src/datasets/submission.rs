@@ -9,9 +9,9 @@ use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
+use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
-use cortado_protocol::version::Versions;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -117,10 +117,11 @@ async fn begin(
         return Err(Refused::new(StatusCode::CONFLICT, message));
     }
     let inside = site.inside()?.acting_as(caller);
-    let (slots, rules) = match inside.ask(ClientRequest::Cluster).await? {
-        (ClientResponse::Cluster(view), tail) => (view.slots, Versions::decode(&tail).rules()),
+    let slots = match inside.ask(ClientRequest::Cluster).await? {
+        (ClientResponse::Cluster(view), _) => view.slots,
         (other, _) => return Err(Refused::unexpected(&other)),
     };
+    let rules = Rules::NEWEST;
     let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
     let files: Files = datasets.reads.find(question).await?;
     let spec = JobSpec {

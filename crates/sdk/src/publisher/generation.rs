@@ -35,9 +35,9 @@ pub struct Opened {
 /// How a new source is cut. One that has begun keeps its size: see [`Publisher::is_bulk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchSize {
-    /// As every release does.
+    /// Into batches that are soon full.
     Small,
-    /// Into large batches, once all nodes speak protocol 25.
+    /// Into large batches.
     Bulk,
 }
 
@@ -51,7 +51,7 @@ pub async fn open_repeatable(
     backfill: bool,
     batches: BatchSize,
 ) -> Result<Opened, ClientError> {
-    let may_be_bulk = batches == BatchSize::Bulk && port.has_protocol_25().await;
+    let may_be_bulk = batches == BatchSize::Bulk;
     loop {
         let status = informed_status(port, None).await?;
         let (publisher, before) = choose(&status, name, backfill, may_be_bulk)?;

@@ -103,8 +103,6 @@ pub struct Live<P> {
     /// Windows that end by this time are retired.
     retired_ms: Option<i64>,
     is_stopping: bool,
-    /// If so, its batches go only to the slots of their events. Nobody makes them again, so they have no rivals with events.
-    has_protocol_25: bool,
     sent_at: Instant,
     looked_at: Instant,
 }
@@ -120,7 +118,6 @@ impl<P: Port> Live<P> {
             open: None,
             retired_ms: None,
             is_stopping: false,
-            has_protocol_25: false,
             sent_at: Instant::now(),
             looked_at: Instant::now(),
         }
@@ -129,11 +126,6 @@ impl<P: Port> Live<P> {
     /// Whether it has a generation that takes batches.
     pub fn is_open(&self) -> bool {
         self.open.is_some()
-    }
-
-    /// Whether all nodes are known to speak protocol 25.
-    pub fn has_protocol_25(&self) -> bool {
-        self.has_protocol_25
     }
 
     /// Whether the stream was to end at the last look.
@@ -161,7 +153,6 @@ impl<P: Port> Live<P> {
             return Ok(open);
         }
         let (set, schemas) = schemas::newest(&self.port, &self.plan).await?;
-        self.has_protocol_25 = self.has_protocol_25 || self.port.has_protocol_25().await;
         let Opened { publisher, status, .. } = self.open_any().await?;
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
@@ -232,7 +223,6 @@ impl<P: Port> Live<P> {
     async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
-        self.has_protocol_25 = self.has_protocol_25 || self.port.has_protocol_25().await;
         if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
             return Ok(None);
         }
@@ -316,8 +306,8 @@ impl<P: Port> Live<P> {
             let low_watermark_ms = watermark.limit(sent_at_ms);
             let stamp =
                 Stamp { number, schema_set: open.set, low_watermark_ms, sent_at_ms, last: false };
-            let header = stamp.header(self.port.job(), &open.publisher, &payload);
-            let header = if self.has_protocol_25 { header.sparse() } else { header };
+            // Nobody makes this batch again, so it has no rival with events, and goes only to the slots of its own.
+            let header = stamp.header(self.port.job(), &open.publisher, &payload).sparse();
             let mut stored = self.next_of(&open, sent_at_ms);
             match self.port.send(header, payload.clone()).await {
                 Ok(Outcome::Durable { rejected }) => {
@@ -330,12 +320,8 @@ impl<P: Port> Live<P> {
                     self.open = Some(open);
                     return Err(ClientError::unavailable(reason));
                 }
-                Err(error) => {
-                    // An earlier attempt may have stored a slot that no other batch with this number would meet.
-                    self.open = (error.kind != ErrorKind::Unavailable && !self.has_protocol_25)
-                        .then_some(open);
-                    return Err(error);
-                }
+                // An earlier attempt may have stored a slot that no other batch with this number would meet.
+                Err(error) => return Err(error),
             }
             self.watermark = watermark;
             return Ok(stored);

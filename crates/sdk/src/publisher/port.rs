@@ -34,11 +34,6 @@ pub trait Port: Sync {
         payload: Bytes,
     ) -> impl Future<Output = Result<Outcome, ClientError>> + Send;
 
-    /// Whether all nodes are known to take [sparse](BatchHeader::sparse) batches and bulk publishers.
-    fn has_protocol_25(&self) -> impl Future<Output = bool> + Send {
-        async { false }
-    }
-
     /// Tells the user why the publisher waits.
     fn waits(&self, _reason: &str) {}
 }

@@ -71,10 +71,6 @@ impl publisher::Port for PublisherPort<'_> {
         Ok(self.port.ask(ClientRequest::Stream(self.job, request)).await?)
     }
 
-    async fn has_protocol_25(&self) -> bool {
-        crate::views::has_protocol_25(&*self.port).await.unwrap_or(false)
-    }
-
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {
         let mut kept = self.upload.lock().await;
         let running = kept.take().filter(|upload| !upload.batches.is_closed());

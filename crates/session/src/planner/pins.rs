@@ -133,10 +133,6 @@ pub(super) async fn follow_view(
         if let Some(view) = directory.view_by_id(stream, known) {
             return Ok(Some(view));
         }
-        if !txn.has_protocol_25().await? {
-            // Until then, a view that a plain view reads keeps its name.
-            return Ok(directory.views_of(stream).into_iter().find(|view| view.is_called(had)));
-        }
         let last = match views::ask(&*port, stream, ViewRequest::Current(first)).await? {
             Some((ViewResponse::Current(Some(last)), _)) => last,
             Some((ViewResponse::Current(None), _)) | None => return Ok(None),

@@ -10,7 +10,6 @@ use cortado_protocol::catalog::{Access, Footprint, Keys, Transaction};
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
-use cortado_sdk::views::has_protocol_25;
 use futures_util::future::OptionFuture;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
@@ -23,8 +22,8 @@ use crate::terms;
 
 /// A shorter transaction needs no lease.
 const RENEW_EVERY: Duration = Duration::from_secs(2);
-/// The catalog remembers only its last commits, so a commit names a version that is at most so old: before protocol 25, and with it.
-const FRESH_FOR: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
+/// The catalog remembers only its last commits, so a commit names a version that is at most so old.
+const FRESH_FOR: Duration = Duration::from_millis(500);
 /// A reservation may have ended if its renewal takes so long.
 const LOST_AFTER: Duration = Duration::from_secs(6);
 /// How long a statement waits for the end of its reservations. They also end by themselves.
@@ -50,8 +49,6 @@ pub(crate) struct CatalogClient {
     pub(crate) lock_timeout: Option<Duration>,
     /// The keys of the last commit, if that was stale.
     pub(crate) refused: Option<Footprint>,
-    /// Whether protocol 25 was in force when the transaction began.
-    pub(crate) has_outboxes: bool,
     /// Whether a commit of the present statement may have taken effect.
     pub(crate) has_sent: bool,
 }
@@ -80,7 +77,6 @@ impl CatalogClient {
             lease,
             deferred: None,
             has_reserved,
-            has_outboxes: false,
             has_sent,
         }
     }
@@ -96,16 +92,6 @@ impl CatalogClient {
         }
     }
 
-    /// Whether protocol 25 is in force now.
-    pub(crate) async fn learn_protocol(&self) -> Result<bool, Error> {
-        Ok(self.knows_protocol_25() || has_protocol_25(&*self.port).await?)
-    }
-
-    /// Whether a list of the catalog has shown that.
-    pub(crate) fn knows_protocol_25(&self) -> bool {
-        self.has_outboxes || self.shared.listing(self.port.sender()).has_outboxes()
-    }
-
     /// The objects that the caller may see.
     pub(crate) async fn list(&mut self) -> Result<Listed, Error> {
         self.list_for(None).await
@@ -114,8 +100,7 @@ impl CatalogClient {
     /// Another client for a task of this session.
     pub(crate) fn helper(&self) -> Self {
         let mut helper = Self::new(Arc::clone(&self.port), Arc::clone(&self.shared));
-        (helper.reserver, helper.seen, helper.has_outboxes) =
-            (self.reserver, self.seen, self.has_outboxes);
+        (helper.reserver, helper.seen) = (self.reserver, self.seen);
         helper
     }
 
@@ -124,11 +109,11 @@ impl CatalogClient {
         (helper.has_keys, self.reserver) = (std::mem::take(&mut self.has_keys), terms::random());
     }
 
-    /// Whether protocol 25 is known to be in force, and it has reserved nothing that its group would wait for.
+    /// Whether it has reserved nothing that its group would wait for.
     pub(crate) fn may_join_group(&self) -> bool {
         !self.has_keys
             && !self.has_reserved
-            && self.shared.listing(self.port.sender()).has_outboxes()
+            && self.shared.listing(self.port.sender()).version().is_some()
             && !self.port.prefers_nodes()
     }
 
@@ -136,7 +121,9 @@ impl CatalogClient {
     pub(crate) async fn list_lagging(&self) -> Result<Listed, Error> {
         let listing = self.shared.listing(self.port.sender());
         let listed = listing.list_lagging(|request| self.ask(request)).await?;
-        let listed = listed.filter(|listed| !listed.is_provisional).ok_or_else(Error::stale)?;
+        if listed.is_provisional {
+            return Err(Error::stale());
+        }
         self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
         Ok(listed)
     }
@@ -147,36 +134,22 @@ impl CatalogClient {
     }
 
     async fn list_for(&mut self, object: Option<JobId>) -> Result<Listed, Error> {
-        let (began, listing) = (Instant::now(), self.shared.listing(self.port.sender()));
-        if self.has_outboxes {
-            listing.ask_for_outboxes();
+        let listing = self.shared.listing(self.port.sender());
+        let is_new = AtomicBool::new(false);
+        let ask = |request| async {
+            self.ask(request).await.inspect(|answer| {
+                is_new.store(*answer != ClientResponse::Accepted, Ordering::Relaxed)
+            })
+        };
+        let listed = match object {
+            Some(object) => listing.list_with(object, ask).await?,
+            None => listing.list(round_time(), ask).await?,
+        };
+        if is_new.into_inner() {
+            self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
         }
-        loop {
-            let is_new = AtomicBool::new(false);
-            let ask = |request| async {
-                self.ask(request).await.inspect(|answer| {
-                    is_new.store(*answer != ClientResponse::Accepted, Ordering::Relaxed)
-                })
-            };
-            let listed = match object {
-                Some(object) => listing.list_with(object, ask).await?,
-                None => listing.list(round_time(), ask).await?,
-            };
-            match listed {
-                Some(listed) => {
-                    if is_new.into_inner() {
-                        self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
-                    }
-                    self.seen = Some((listed.version, Instant::now()));
-                    return Ok(listed);
-                }
-                // A node of release 0.2.0 says this until it has heard of the catalog.
-                None if began.elapsed() < self.port.patience() => {
-                    tokio::time::sleep(LONGEST_PAUSE).await
-                }
-                None => return Err(Error::no_catalog()),
-            }
-        }
+        self.seen = Some((listed.version, Instant::now()));
+        Ok(listed)
     }
 
     /// Keeps a version until [`CatalogClient::end_lease`].
@@ -279,7 +252,7 @@ impl CatalogClient {
     /// Reserves keys that no commit frees. Returns whether it has them.
     pub(crate) async fn hold(&mut self, keys: &Footprint, waits: bool) -> Result<bool, Error> {
         let (wanted, began) = (reservation(keys.clone(), 0), Instant::now());
-        (self.has_outboxes, self.has_keys) = (true, true);
+        self.has_keys = true;
         loop {
             match self.send(&wanted).await?.0 {
                 Verdict::Committed | Verdict::Stale => return Ok(true),
@@ -345,10 +318,10 @@ impl CatalogClient {
         Some(async move { drop(helper.send(&reservation(Footprint::new(), 0)).await) })
     }
 
-    /// Returns a version that includes the commit; 0 before protocol 25.
+    /// Returns a version that includes the commit.
     pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
         let (began, is_change) = (Instant::now(), transaction.is_change());
-        let mut may_reserve = self.has_outboxes && is_change;
+        let mut may_reserve = is_change;
         loop {
             match self.commit_once(&transaction).await? {
                 (Verdict::Committed, version) => return Ok(version),
@@ -384,8 +357,7 @@ impl CatalogClient {
 
     /// Has the catalog decide once, under a new id.
     async fn send(&mut self, transaction: &Transaction) -> Result<(Verdict, u64), Error> {
-        if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR[usize::from(self.has_outboxes)])
-        {
+        if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR) {
             self.list().await?;
         }
         let (mut named, is_change, had_sent) =
@@ -394,13 +366,9 @@ impl CatalogClient {
         named.commit = Commit { id, session: self.reserver, sent_after, ..named.commit };
         let caller = self.port.caller();
         named.sharer = (caller != self.port.sender()).then(|| caller.name.clone());
-        let request = match self.has_outboxes {
-            true => CatalogRequest::Transact(Box::new(named)),
-            false => CatalogRequest::Commit(Box::new(named.commit)),
-        };
+        let request = CatalogRequest::Transact(Box::new(named));
         (self.has_sent, self.has_reserved) = (had_sent || is_change, false);
         let (verdict, version) = match self.ask(request).await {
-            Ok(ClientResponse::Verdict(verdict)) => (verdict, 0),
             Ok(ClientResponse::Decided(verdict, version)) => {
                 self.seen = Some((version, Instant::now()));
                 (verdict, version)

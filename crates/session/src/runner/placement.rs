@@ -41,9 +41,6 @@ impl Run<'_> {
             ready.name_cuts(&mut done.receipt);
             return Ok((ready.prepared, done));
         }
-        if ready.sources.catalog.with.is_some() {
-            self.require_protocol_25("a change of many rows with WITH").await?;
-        }
         if self.txn.port().is_some() && self.txn.copy_private(&mut ready.sources.catalog).await? {
             ready.prepare_again(self.cx)?;
         }
@@ -61,13 +58,6 @@ impl Run<'_> {
             _ => self.job_of(ready).await?,
         };
         Ok((job.prepared.clone(), run_job(self, job, purpose).await?))
-    }
-
-    /// Fails while a node may take a plan, and ignore this part of it.
-    pub(crate) async fn require_protocol_25(&mut self, what: &str) -> Result<(), Error> {
-        let message =
-            format!("{what} needs protocol 25: upgrade all nodes first; see `cortado nodes`");
-        self.txn.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await
     }
 
     /// Whether the cluster is to answer for a query under an id.

@@ -81,7 +81,6 @@ fn has_predecessor(table: &StoredTable) -> bool {
 /// The warning for a view whose query has a wrong meaning in the version of SQL that it was created with.
 pub(crate) fn outdated(name: &str, view: &View) -> Option<String> {
     view.faults().map(|faults| format!(
-            "the view '{name}' keeps the meaning of release 0.1, which {faults}; a view that is created once all \
-             nodes are upgraded does not"
+            "the view '{name}' keeps the meaning of release 0.1, which {faults}; a new view does not"
 ))
 }

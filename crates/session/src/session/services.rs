@@ -133,7 +133,6 @@ impl Session {
     pub fn description<'a>(&'a mut self, script: &'a Script, at: usize) -> Reply<'a, Description> {
         Box::pin(async move {
             self.end_unless_in_block();
-            self.learn_dialect().await?;
             self.txn.begin_statement();
             let described = describe_statement(&mut self.lend(Call::silent(script, at))).await;
             self.end_unless_in_block();

@@ -83,7 +83,6 @@ impl Session {
         self.end_unless_in_block();
         self.runner.performed = Default::default();
         if !matches!(statement, Statement::Rollback | Statement::Set(..) | Statement::Discard(_)) {
-            self.learn_dialect().await.inspect_err(|_| self.fail_transaction())?;
             self.runner.effects.locks.check().inspect_err(|_| self.fail_transaction())?;
         }
         if statement.is_change() {
@@ -207,7 +206,6 @@ impl Session {
             self.txn.catalog().await?.take_locks();
         }
         self.txn.drop_unlisted();
-        self.txn.check_atomic().await?;
         let cx = StatementContext::new(&self.env, call.script, call.at);
         self.block.get_or_insert_default().record(cx, &self.runner, &answer)?;
         Ok(answer)

@@ -1,7 +1,6 @@
 //! The list of the catalog that some callers see. A round fetches only what has changed.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use cortado_protocol::JobId;
@@ -61,9 +60,7 @@ pub(crate) fn is_running(names: &[Name], stream: JobId) -> bool {
 /// The latest list of the catalog, and the rounds in which statements confirm it.
 #[derive(Default)]
 pub struct Listing {
-    rounds: Rounds<Option<Listed>>,
-    /// Whether the cluster is known to have protocol 25 in force. Every list that begins later has the outboxes.
-    has_outboxes: AtomicBool,
+    rounds: Rounds<Listed>,
     /// The objects whose contents a list has lacked.
     wanted: Mutex<Vec<JobId>>,
     /// The last list, and what it was asked for.
@@ -78,21 +75,12 @@ impl Listing {
         Self { rounds: Rounds::closing_late(), ..Self::default() }
     }
 
-    pub(crate) fn has_outboxes(&self) -> bool {
-        self.has_outboxes.load(Ordering::SeqCst)
-    }
-
     /// That of its last list.
     pub(crate) fn version(&self) -> Option<u64> {
         lock(&self.last).as_ref().map(|(listed, _)| listed.version)
     }
 
-    /// The cluster has protocol 25 in force.
-    pub(crate) fn ask_for_outboxes(&self) {
-        self.has_outboxes.store(true, Ordering::SeqCst);
-    }
-
-    /// A list with all that was committed before this call; `None` from a node that knows of no catalog. See
+    /// A list with all that was committed before this call. See
     /// [`Rounds::join`].
     ///
     /// # Errors
@@ -101,7 +89,7 @@ impl Listing {
         &self,
         patience: impl Future<Output = ()>,
         ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Option<Listed>, E> {
+    ) -> Result<Listed, E> {
         let read = async {
             let wanted = lock(&self.wanted).clone();
             self.read(wanted, false, ask).await
@@ -114,7 +102,7 @@ impl Listing {
         &self,
         object: JobId,
         ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Option<Listed>, Error> {
+    ) -> Result<Listed, Error> {
         let wanted = {
             let mut wanted = lock(&self.wanted);
             wanted.retain(|other| *other != object);
@@ -130,7 +118,7 @@ impl Listing {
     pub(crate) async fn list_lagging<F: Future<Output = Result<ClientResponse, Error>>>(
         &self,
         ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Option<Listed>, Error> {
+    ) -> Result<Listed, Error> {
         let wanted = lock(&self.wanted).clone();
         self.read(wanted, true, ask).await
     }
@@ -140,21 +128,16 @@ impl Listing {
         wanted: Vec<JobId>,
         may_lag: bool,
         ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Option<Listed>, E> {
-        let has_outboxes = self.has_outboxes();
-        let request = |known, may_lag| match has_outboxes {
-            true => CatalogRequest::Read { wanted: wanted.clone(), known, may_lag },
-            false => CatalogRequest::List { wanted: wanted.clone(), known },
-        };
+    ) -> Result<Listed, E> {
+        let request =
+            |known, may_lag| CatalogRequest::Read { wanted: wanted.clone(), known, may_lag };
         let last = lock(&self.last)
             .as_ref()
             .filter(|(_, asked)| *asked == request(None, false))
             .map(|(listed, _)| listed.clone());
         let listed = match ask(request(last.as_ref().map(|listed| listed.version), may_lag)).await?
         {
-            ClientResponse::Accepted if last.is_some() => return Ok(last),
-            ClientResponse::Objects(None) => return Ok(None),
-            ClientResponse::Objects(Some(objects)) => Listed::from(objects),
+            ClientResponse::Accepted => return Ok(last.ok_or_else(Error::unexpected)?),
             ClientResponse::Listing(changes) if changes.is_partial => {
                 let mut listed = last.ok_or_else(Error::unexpected)?;
                 let defines =
@@ -176,6 +159,6 @@ impl Listing {
         };
         *lock(&self.last) =
             (!listed.is_provisional).then(|| (listed.clone(), request(None, false)));
-        Ok(Some(listed))
+        Ok(listed)
     }
 }

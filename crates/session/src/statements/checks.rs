@@ -7,12 +7,9 @@ use crate::tables::Table;
 use crate::{Run, StatementContext};
 
 /// The constraints of a statement, with the dialect and the zone of its session.
-pub(super) async fn new_checks(run: &mut Run<'_>, written: &[Check]) -> Result<Vec<Check>, Error> {
-    if !written.is_empty() {
-        run.require_protocol_25("CHECK").await?;
-    }
+pub(super) fn new_checks(run: &Run<'_>, written: &[Check]) -> Vec<Check> {
     let own = |check: &Check| Check { settings: run.cx.env.variables.settings(), ..check.clone() };
-    Ok(written.iter().map(own).collect())
+    written.iter().map(own).collect()
 }
 
 /// Gives a table the constraints of a statement. The caller checks its rows.
@@ -22,7 +19,7 @@ pub(super) async fn add_checks(
     written: &[Check],
 ) -> Result<(), Error> {
     let columns = table.fields();
-    for check in new_checks(run, written).await? {
+    for check in new_checks(run, written) {
         add_check(&mut table.checks, &check, &table.name, &columns)
             .map_err(|error| run.cx.script.mistake(&error))?;
     }

@@ -16,7 +16,6 @@ pub(super) async fn comment(
     column: Option<&str>,
     text: Option<&String>,
 ) -> Result<Answer, Error> {
-    run.require_protocol_25("COMMENT").await?;
     let set = |comments: &mut Comments, place: Option<usize>| {
         let number = place.map_or(0, |at| at as u16 + 1);
         comments.remove(&number);

@@ -118,16 +118,6 @@ pub(super) async fn drop_readers(
     Ok(())
 }
 
-/// Checks that the plain views will find a materialized view under another name.
-pub(super) async fn check_renaming(run: &mut Run<'_>, view: &NamedView) -> Result<(), Error> {
-    let readers = find_readers(run, &[view.stream.job()], |id| id == view.name_id()).await?;
-    let Some(Reader { name, .. }) = readers.first() else { return Ok(()) };
-    let refusal = has_dependents(format!(
-        "the view '{name}' reads it, and can follow a new name only once all nodes are upgraded; see `cortado nodes`"
-    ));
-    run.txn.require_protocol_25(refusal).await
-}
-
 /// Checks that the plain views will read the same columns of a stream or a materialized view as they do now.
 pub(super) async fn check_readers(
     run: &mut Run<'_>,

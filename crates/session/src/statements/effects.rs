@@ -272,7 +272,6 @@ async fn lock(run: &mut Run<'_>, effect: Effect, key: Option<u64>) -> Result<Str
         (None, None) => run.runner.effects.locks.unlock(key).await,
         (None, Some(key)) => {
             run.txn.check_writer()?;
-            run.require_protocol_25("an advisory lock").await?;
             let (catalog, port) =
                 (run.txn.cluster().map(|remote| remote.sibling().catalog), run.txn.port());
             if let Some(port) = &port {

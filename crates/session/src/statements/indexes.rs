@@ -20,15 +20,12 @@ pub(super) async fn create_index(
     query: &Query,
 ) -> Result<Answer, Error> {
     run.describe_work(&work_of(query)).await?;
-    // Release 0.2.0 takes a plain index on all that can be read, under any name.
     let is_plain = index.kind == IndexKind::Plain;
     let (found, access) = (run.txn.resolve(name).await?, run.txn.access().await?);
     let is_own =
         found.is_some_and(|found| found.kind == ObjectKind::Table && access.owns((&found).into()));
-    if is_plain && !(is_own && run.txn.has_protocol_25().await?) {
-        run.cx.warn(
-            "only your own tables have indexes, once all nodes are upgraded, so nothing was made",
-        );
+    if is_plain && !is_own {
+        run.cx.warn("only your own tables have indexes, so nothing was made");
         return Ok(Answer::Unchanged);
     }
     let mut table = target_table(run, name, &Keys::NONE).await?;

@@ -61,7 +61,7 @@ pub(super) async fn record(run: &mut Run<'_>, note: Note) -> Result<(), Error> {
 
 /// Moves the waiting notes into their table, if there are more than so many.
 pub(crate) async fn move_notes(run: &mut Run<'_>, more_than: usize) -> Result<(), Error> {
-    if !run.txn.has_protocol_25().await? || run.txn.notes_from(more_than).await?.notes.is_empty() {
+    if run.txn.notes_from(more_than).await?.notes.is_empty() {
         return Ok(());
     }
     let mut attempts = Attempts::new(false);

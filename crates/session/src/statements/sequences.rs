@@ -37,7 +37,6 @@ pub(super) async fn new_sequence(
     mut new: Table,
     options: &SequenceOptions,
 ) -> Result<JobId, Error> {
-    run.require_protocol_25("a sequence").await?;
     let numbering = options.numbering(None).map_err(Error::BadInput)?;
     if new.temporary.is_none() {
         take_name(run.txn, &new.full_name()).await?;

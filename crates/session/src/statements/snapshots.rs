@@ -42,7 +42,7 @@ pub(super) async fn create_snapshot(
     if_not_exists: bool,
 ) -> Result<Answer, Error> {
     match Box::pin(try_snapshot(run, name, if_not_exists)).await {
-        Err(error) if error.is_stale() && run.txn.has_outboxes() => {}
+        Err(error) if error.is_stale() => {}
         outcome => return outcome,
     }
     let port = Arc::clone(&run.txn.remote()?.port);
@@ -112,7 +112,7 @@ async fn try_snapshot(run: &mut Run<'_>, name: &str, if_not_exists: bool) -> Res
             count => drop(removals.insert(stream.job(), (count?, stream))),
         }
     }
-    let has_moment = run.txn.has_outboxes() && !removals.is_empty();
+    let has_moment = !removals.is_empty();
     if has_moment {
         take_moment(run, &Vec::from_iter(removals.values().map(|(_, stream)| stream.clone())))
             .await?;

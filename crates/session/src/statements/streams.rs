@@ -44,10 +44,7 @@ pub(super) async fn create_stream(
     statement: &sql::NewStream,
 ) -> Result<Answer, Error> {
     let name = &statement.name;
-    let checks = new_checks(run, &statement.checks).await?;
-    if statement.columns.iter().any(|column| column.defaults_to_now) {
-        run.require_protocol_25("DEFAULT now()").await?;
-    }
+    let checks = new_checks(run, &statement.checks);
     let text = cortado_stream::plan_of(&sql::NewStream { checks, ..statement.clone() })?;
     let (port, directory) = run.txn.streams().await?;
     let access = run.txn.access().await?;

@@ -49,11 +49,9 @@ impl Attempts {
         let is_by_key = refused.as_ref().is_some_and(|keys| {
             keys.values().all(|access| access.read != Keys::All || access.written == Keys::NONE)
         });
-        if remote.catalog.has_outboxes && (is_by_key || self.made >= OPTIMISTIC) {
+        if is_by_key || self.made >= OPTIMISTIC {
             let keys = refused.unwrap_or_else(|| ended.footprint());
             remote.catalog.reserve_keys(keys, ended.version()).await?;
-        } else if self.made >= OPTIMISTIC {
-            remote.catalog.reserve(ended.touched().collect()).await?;
         }
         Ok(true)
     }

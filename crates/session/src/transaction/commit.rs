@@ -81,12 +81,6 @@ impl Transaction {
     }
 
     async fn commit_to_catalog(&mut self, result: Option<KeptResult>) -> Result<Vec<JobId>, Error> {
-        self.check_atomic().await?;
-        if !self.has_outboxes()
-            && let Some((_, events)) = self.events.pop_first()
-        {
-            Box::pin(self.insert_by_lane(events)).await?;
-        }
         let Some(transaction) = self.catalog.as_ref().filter(|_| self.has_changes()) else {
             return Ok(Vec::new());
         };

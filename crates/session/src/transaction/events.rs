@@ -37,10 +37,8 @@ impl Transaction {
         if events.lines.events == 0 {
             return Ok(());
         }
-        if self.has_outboxes() {
-            let bound_ms = self.open_outbox(&events.stream).await?.1;
-            check_kept(&events, bound_ms)?;
-        }
+        let bound_ms = self.open_outbox(&events.stream).await?.1;
+        check_kept(&events, bound_ms)?;
         self.events.insert(events.stream.job(), events);
         Ok(())
     }
@@ -50,7 +48,7 @@ impl Transaction {
         let Some(NewEvents { stream, lines, .. }) = self.visible.get(&stream) else {
             return Ok(());
         };
-        if !self.has_outboxes() || lines.bytes() > READ_BYTES {
+        if lines.bytes() > READ_BYTES {
             return Err(lacks_own("a query", stream));
         }
         (cut.uncommitted, cut.counted) =
@@ -168,9 +166,6 @@ impl Transaction {
     ) -> Result<(), Error> {
         let (version, fence) =
             (self.catalog().await?.version(), Fence { schema_set, ..Fence::default() });
-        if !self.has_outboxes() {
-            return Ok(());
-        }
         // After the end of the stream or a recovery, its outbox takes nothing.
         self.edit_outbox(stream, (version, false), StreamEdit::Fence(fence))
             .await
@@ -179,9 +174,6 @@ impl Transaction {
 
     /// Keeps a stream from getting more statements and views. Fails as stale if a view may be missing from the transaction's list.
     pub(crate) async fn fence_views(&mut self, stream: JobId) -> Result<(), Error> {
-        if !self.has_outboxes() {
-            return Ok(());
-        }
         let (version, fence) =
             (self.confirmed_version().await?, Fence { is_stopped: true, ..Fence::default() });
         self.edit_outbox(stream, (version, true), StreamEdit::Fence(fence)).await

@@ -65,7 +65,6 @@ impl Transaction {
         reserved: Footprint,
     ) -> Result<(), Error> {
         self.remote()?.terms().await?;
-        self.remote()?.catalog.has_outboxes = true;
         match draft {
             Some(draft) => self.adopt(draft.saved.clone()),
             None => {

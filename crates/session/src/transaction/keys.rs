@@ -55,7 +55,7 @@ impl Transaction {
         }) {
             return Err(access.denied("a table that the query locks", Privileges::UPDATE));
         }
-        if locks.is_empty() || !remote.catalog.has_outboxes {
+        if locks.is_empty() {
             return Ok(None);
         }
         remote.catalog.reserve_keys(locks, catalog.version()).await.map(Some)

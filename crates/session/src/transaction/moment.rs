@@ -40,7 +40,7 @@ impl Transaction {
 
     /// Lists the catalog for a look-up, and takes the cut of the view that it will probably read in the same round.
     pub(crate) async fn begin_look_up(&mut self, view: &OpenView) -> Result<(), Error> {
-        if self.catalog.is_none() && self.contended.is_empty() && self.knows_protocol_25() {
+        if self.catalog.is_none() && self.contended.is_empty() {
             let (listed, snapshot) = self.remote()?.begin_with(view).await?;
             self.begin_at(listed);
             self.sight.cut = snapshot.map(|snapshot| (view.name_id(), snapshot));
@@ -53,8 +53,7 @@ impl Transaction {
         &mut self,
         streams: &BTreeMap<JobId, NamedStream>,
     ) -> Result<(), Error> {
-        self.catalog().await?;
-        if !self.has_outboxes() {
+        if self.remote.is_none() {
             return Ok(());
         }
         let catalog = self.catalog().await?;

@@ -1,6 +1,5 @@
 //! The notes about changes of definitions, grants and tokens: those that wait in the catalog, and the table that has the others.
 
-use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{CHANGES, CatalogRequest, Keys, Note, NotePage};
 use cortado_protocol::client::ClientResponse;
 use cortado_sdk::Error;
@@ -12,10 +11,6 @@ impl Transaction {
     /// The notes of its version that no table has, each with its own version.
     pub(crate) async fn waiting_notes(&mut self) -> Result<Vec<(u64, Note)>, Error> {
         let (version, mut all) = (self.catalog().await?.version(), Vec::new());
-        if self.remote.is_some() {
-            let message = "changes are recorded from protocol 25 on: upgrade all nodes first; see `cortado nodes`";
-            self.require_outboxes(Error::coded(SqlState::UNSUPPORTED, message)).await?;
-        }
         while self.remote.is_some() {
             let NotePage { notes, moved_at } = self.notes_from(all.len()).await?;
             if moved_at > version {

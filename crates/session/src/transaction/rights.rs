@@ -256,8 +256,6 @@ impl Transaction {
     /// Gives the transaction new rights.
     pub(crate) async fn put_rights(&mut self, rights: Rights) -> Result<(), Error> {
         self.check_trusted()?;
-        let message = "schemas, roles and grants need protocol 25: upgrade all nodes first; see `cortado nodes`";
-        self.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await?;
         let object = match self.rights_object().await? {
             Some(listed) => self.object(listed.id, &Keys::NONE).await?,
             None => {

@@ -8,11 +8,10 @@ use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::StoredColumn;
 use cortado_protocol::Rules;
-use cortado_protocol::catalog::{CatalogRequest, Keys, Object, Objects};
+use cortado_protocol::catalog::{CatalogRequest, Keys, Listing, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_protocol::version::Versions;
 use cortado_sdk::Error;
 use cortado_session::tables::{CatalogTransaction, Table};
 use cortado_session::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
@@ -22,7 +21,6 @@ use crate::bench::{Bench, run};
 /// A cluster that gives some lists, the last one first, and takes no job.
 struct Lists {
     caller: Caller,
-    protocol: u32,
     lists: Mutex<Vec<Objects>>,
     /// The versions of the jobs that it was offered.
     offered: Mutex<Vec<u64>>,
@@ -34,22 +32,17 @@ fn refusal<'a, T>() -> Reply<'a, T> {
 
 impl Requests for Lists {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        if matches!(
-            request,
-            ClientRequest::Catalog(CatalogRequest::Commit(_) | CatalogRequest::Transact(_))
-        ) {
+        if matches!(request, ClientRequest::Catalog(CatalogRequest::Transact(_))) {
             return Box::pin(async { Err(Error::unreachable("no leader")) });
         }
-        if !matches!(
-            request,
-            ClientRequest::Catalog(CatalogRequest::List { .. } | CatalogRequest::Read { .. })
-        ) {
+        if !matches!(request, ClientRequest::Catalog(CatalogRequest::Read { .. })) {
             self.offered.lock().unwrap().extend(request.job().map(|job| job.version()));
             return refusal();
         }
         let mut lists = self.lists.lock().unwrap();
         let list = if lists.len() > 1 { lists.pop() } else { lists.last().cloned() };
-        Box::pin(async { Ok((ClientResponse::Objects(list), Bytes::new())) })
+        let listing = Listing { objects: list.unwrap(), ..Listing::default() };
+        Box::pin(async { Ok((ClientResponse::Listing(listing), Bytes::new())) })
     }
 
     fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
@@ -67,11 +60,6 @@ impl Requests for Lists {
             overdue: None,
         };
         Box::pin(async { Ok((view, Rules::NEWEST)) })
-    }
-
-    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
-        let versions = Versions { in_force: Some(self.protocol), members: Vec::new() };
-        Box::pin(async { Ok((self.terms().await?.0, versions)) })
     }
 
     fn caller(&self) -> &Caller {
@@ -125,7 +113,7 @@ fn table(not_null: bool) -> Object {
 async fn a_load_and_a_resumable_insert_wait_for_a_list_with_a_leader() {
     let bench = Bench::with(&[("new.csv", "n\n1\n")]);
     // A column without nulls needs more than a load.
-    for (not_null, protocol) in [(false, 24), (true, 24), (false, 25), (true, 25)] {
+    for not_null in [false, true] {
         let list = |version, is_provisional| Objects {
             version,
             is_provisional,
@@ -138,7 +126,6 @@ async fn a_load_and_a_resumable_insert_wait_for_a_list_with_a_leader() {
         ] {
             let cluster = Arc::new(Lists {
                 caller: Caller::new("me", Role::Client),
-                protocol,
                 lists: lists.into(),
                 offered: Mutex::default(),
             });

@@ -117,8 +117,7 @@ pub fn pack_events(
     input: &Input<'_>,
     worker: Worker<'_>,
 ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
-    let density = worker.density;
-    worker.fold(input, Packing { plan, columns, terms, density })
+    worker.fold(input, Packing { plan, columns, terms })
 }
 
 /// The sink of a fold that makes blocks.
@@ -126,7 +125,6 @@ struct Packing<'p> {
     plan: &'p StreamPlan,
     columns: &'p Columns,
     terms: &'p PartTerms,
-    density: Density,
 }
 
 #[derive(Default)]
@@ -249,7 +247,7 @@ impl Packing<'_> {
         let (Some(first), Some(last)) = (rows.first(), rows.last()) else { return Ok(()) };
         let sent_bytes = rows.iter().map(|row| row.line.len() + 1).sum::<usize>();
         // A reader takes no section that is larger than an entry before compression.
-        let encode = |typed| block::encode(rows, self.plan, self.columns, typed, self.density);
+        let encode = |typed| block::encode(rows, self.plan, self.columns, typed);
         let bytes = (sent_bytes <= ENTRY_BYTES / 2).then(|| encode(typed)).transpose()?;
         let bytes = match bytes.filter(|bytes| bytes.len() <= self.terms.block_bytes) {
             Some(bytes) => bytes,

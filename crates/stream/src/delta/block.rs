@@ -140,9 +140,8 @@ pub(crate) fn encode(
     plan: &StreamPlan,
     columns: &Columns,
     typed: &[EventColumn],
-    density: Density,
 ) -> Result<Bytes, FinalError> {
-    let coding = if density == Density::Dense { Coding::Dense } else { Coding::Compact };
+    let coding = Coding::Dense;
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
@@ -159,7 +158,7 @@ pub(crate) fn encode(
     let keys = Vec::from_iter(
         rows.iter().flat_map(|row| short_key((row.kept.id >> 64) as u64).to_le_bytes()),
     );
-    let events = events_of(&rows, density);
+    let events = events_of(&rows);
     let times = |rows: &[&Row]| {
         rows.iter().fold((i64::MAX, i64::MIN), |(first, last), row| {
             (first.min(row.fact.at_ms), last.max(row.fact.at_ms))
@@ -188,22 +187,13 @@ fn assembled<'s>(head: &[u8], sections: impl IntoIterator<Item = &'s [u8]>) -> B
     all.concat().into()
 }
 
-/// The same block without its typed columns, and with its events in the released form; `None` if it is damaged.
-pub(super) fn for_clients(bytes: &Bytes) -> Option<Bytes> {
+/// The same block without its typed columns; `None` if it is damaged.
+pub(super) fn without_columns(bytes: &Bytes) -> Option<Bytes> {
     let read = |range: Range<usize>| bytes.get(range).map(|part| bytes.slice_ref(part));
     let block = Block::open(&read).ok()?;
-    let (mut packed, rest) = block.packed().ok()?;
-    packed.release()?;
-    let events = frame::to_postcard(&(packed, rest));
-    let keys = bytes.get(block.start_of(usize::MAX)..block.start_of_events())?;
-    let head = Head {
-        columns: Vec::new(),
-        key: None,
-        chunks: Vec::new(),
-        events: (events.len() as u32, content_hash(&events)),
-        ..block.head
-    };
-    Some(assembled(&frame::to_postcard(&head), [keys, &events]))
+    let keys_and_events = bytes.get(block.start_of(usize::MAX)..)?;
+    let head = Head { columns: Vec::new(), key: None, chunks: Vec::new(), ..block.head };
+    Some(assembled(&frame::to_postcard(&head), [keys_and_events]))
 }
 
 /// The number of rows and the bytes of each chunk; `None` without columns, if one is too large, or if an id does not
@@ -244,7 +234,7 @@ fn typed_chunks(
     Ok(chunks.into_iter().collect())
 }
 
-fn events_of(rows: &[&Row], density: Density) -> Bytes {
+fn events_of(rows: &[&Row]) -> Bytes {
     let (mut texts, mut numbers) = (Texts::default(), Vec::new());
     let facts = Vec::from_iter((0..).zip(rows).map(|(position, row)| {
         let [keys, paths] = row.texts.each_ref().map(|list| {
@@ -263,7 +253,7 @@ fn events_of(rows: &[&Row], density: Density) -> Bytes {
         origins.standings.push(standing);
         last = place;
     }
-    let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..]), density).0;
+    let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..]), Density::Dense).0;
     frame::to_postcard(&(packed, Compressed::of(&(Terms::of(&facts), origins))))
 }
 

@@ -80,7 +80,7 @@ impl Packed {
         }
         let facts = frame::to_postcard(&columns);
         let identity = identity_of([&ids, &facts, &contents, &text]);
-        // A client gets the released form, which must fit its frame however little that shrinks.
+        // The dense form is for lines that fit a batch.
         let fits = ids.len() + facts.len() + contents.len() + text.len() <= BATCH_BYTES;
         let (ids, lines) = match density {
             Density::Dense if fits => {
@@ -89,11 +89,6 @@ impl Packed {
             _ => (Section::of_rows(ids.into()), Section::of_rows(text.into())),
         };
         (Self { ids, facts: Zipped::new(facts), contents: contents.into(), lines }, identity)
-    }
-
-    /// Takes the form that all releases read.
-    pub(super) fn release(&mut self) -> Option<()> {
-        self.ids.release().and(self.lines.release())
     }
 
     /// Its bytes before compression.

@@ -81,14 +81,6 @@ impl Section {
     pub(crate) fn plain(&self) -> Option<Bytes> {
         self.columns().map_or_else(|| self.0.plain(), |columns| columns.restore(self.0.len))
     }
-
-    /// Takes the form that all releases read.
-    pub(super) fn release(&mut self) -> Option<()> {
-        if let Some(columns) = self.columns() {
-            *self = Self::of_rows(columns.restore(self.0.len)?);
-        }
-        Some(())
-    }
 }
 
 impl Columns {

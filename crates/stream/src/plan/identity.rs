@@ -21,7 +21,7 @@ const ID_FIELDS: usize = 8;
 
 /// Why a stream of rules 1 can't have a key of a plan.
 pub(super) fn needs_upgrade(what: &str) -> String {
-    format!("{what} needs rules 2 on all nodes: finish the upgrade (see `cortado nodes`)")
+    format!("{what} needs rules 2, and this stream has older ones")
 }
 
 /// The fields that together identify an event; none if events have no id.

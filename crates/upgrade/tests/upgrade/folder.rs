@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use cortado_log::{Log, LogConfig, MemStorage, Storage, read_full};
 use cortado_protocol::entry::Entry;
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, NodeId, content_hash};
 use cortado_upgrade::UpgradeError;
 
@@ -37,7 +36,7 @@ pub(crate) fn shared(folder: &Arc<impl Storage>) -> Arc<dyn Storage> {
 }
 
 pub(crate) fn upgrade(folder: &Arc<impl Storage>) -> Result<(), UpgradeError> {
-    cortado_upgrade::upgrade(&shared(folder), node(), Protocols::ALL)
+    cortado_upgrade::upgrade(&shared(folder), node())
 }
 
 /// The hash of each file.

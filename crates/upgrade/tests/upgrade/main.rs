@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex};
 use cortado_log::{FORMAT_VERSION, Fate, MemStorage, StateFiles, Unsynced};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::frame::{from_postcard, to_postcard};
-use cortado_protocol::version::Protocols;
 use cortado_protocol::{JobId, PROTOCOL_VERSION};
 use cortado_upgrade::{Formats, UpgradeError};
 use rand::rngs::StdRng;
@@ -101,9 +100,9 @@ fn a_folder_of_format_9_gets_its_versions_and_keeps_every_file() {
 }
 
 /// Checks that the folder is refused with these words, and stays as it is.
-fn assert_refused(folder: &Arc<MemStorage>, speaks: Protocols, words: &str) {
+fn assert_refused(folder: &Arc<MemStorage>, words: &str) {
     let before = files(&**folder);
-    let error = cortado_upgrade::upgrade(&shared(folder), folder::node(), speaks).unwrap_err();
+    let error = upgrade(folder).unwrap_err();
     assert!(error.to_string().contains(words), "{error}");
     assert!(files(&**folder) == before, "{words}: the folder has changed");
 }
@@ -114,44 +113,31 @@ fn newer_versions_are_refused_untouched_and_both_versions_are_named() {
     let newer = [
         (Formats { payloads: 40, ..known }, "payloads of version 40", known.payloads),
         (Formats { state: 50, ..known }, "state files of version 50", known.state),
-        (Formats { protocol: 60, ..known }, "promised protocol 60", known.protocol),
+        (Formats { protocol: 60, ..known }, "protocol 60", known.protocol),
     ];
     let folder = released(FORMAT_9);
     for (formats, found, known) in newer {
         formats.write(&shared(&folder)).unwrap();
         let words = format!("{found}, and this program knows up to {known}; nothing was changed");
-        assert_refused(&folder, Protocols::ALL, &words);
+        assert_refused(&folder, &words);
     }
     known.write(&shared(&folder)).unwrap();
     folder::set_framing(&folder, 70);
     let words = format!("log format 70, and this program knows up to {FORMAT_VERSION}");
-    assert_refused(&folder, Protocols::ALL, &words);
+    assert_refused(&folder, &words);
     folder::set_framing(&folder, 5);
-    assert_refused(&folder, Protocols::ALL, "log format 5, which no release wrote");
+    assert_refused(&folder, "log format 5, which no release wrote");
 }
 
 #[test]
-fn a_node_can_be_held_to_an_older_protocol_only_before_it_has_promised_more() {
-    for archive in [FORMAT_1, FORMAT_9, "302e073/data-killed"] {
-        let (folder, held) = (released(archive), Protocols::up_to(24));
-        cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
-        assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::of(held)), "{archive}");
-        upgrade(&folder).unwrap();
-        assert_refused(
-            &folder,
-            held,
-            &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 24"),
-        );
+fn a_folder_is_of_an_earlier_release_until_it_is_upgraded() {
+    let is_earlier = |folder| cortado_upgrade::is_of_earlier_release(&shared(folder)).unwrap();
+    let folders = [FORMAT_1, FORMAT_9, "302e073/data-killed", "e6832cd/data-killed"].map(released);
+    for folder in &folders {
+        assert!(is_earlier(folder));
+        upgrade(folder).unwrap();
+        assert!(!is_earlier(folder));
     }
-}
-
-#[test]
-fn a_node_that_is_held_to_the_protocol_of_a_release_leaves_its_folder_as_it_is() {
-    let (folder, held) = (released("e6832cd/data-killed"), Protocols::up_to(24));
-    let before = files(&*folder);
-    cortado_upgrade::upgrade(&shared(&folder), folder::node(), held).unwrap();
-    assert!(files(&*folder) == before);
-    upgrade(&folder).unwrap();
-    assert_eq!(Formats::read(&shared(&folder)).unwrap(), Some(Formats::NEWEST));
-    assert_refused(&folder, held, &format!("protocol {PROTOCOL_VERSION}, and max_protocol is 24"));
+    let empty = Arc::new(MemStorage::new());
+    assert!(!is_earlier(&empty));
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
-use cortado_protocol::frame;
+use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::version::check_client;
 use cortado_session::lock;
 use cortado_transport::{
     Duplex, FrameReader, FrameWriter, Handshake, Identity, ReadError, Refusal,
@@ -21,7 +21,6 @@ use tokio::task::JoinSet;
 use super::share::Share;
 use super::shared::{ClientEvent, Ended, FRAME_TIMEOUT, Shared, Waiting, next_ticket, report};
 use super::upload::{self, Upload};
-use super::versions;
 use crate::chaos;
 
 /// Serves one client from its first packet to its end.
@@ -91,9 +90,7 @@ async fn request(
     };
     let frame = tokio::time::timeout(FRAME_TIMEOUT, reader.next()).await;
     let Some(frame) = frame.map_err(|_| Ended::ClientLeft)?? else { return Ok(()) };
-    let request = versions::read(&frame, shared.protocols).map_err(ReadError::from)?;
-    let needs_stand_in = matches!(request, Ok(ClientRequest::Stream(_, StreamRequest::Status)))
-        && versions::lacks_parts(&frame);
+    let request = request_in(&frame).map_err(ReadError::from)?;
     drop(frame);
     let request = match request.and_then(|request| caller.may_send(&request).map(|()| request)) {
         Ok(request) => request,
@@ -131,18 +128,23 @@ async fn request(
     report(&shared, ClientEvent { input: Input::Request { ticket, caller, request }, span })
         .await?;
     tokio::select! {
-        frame = answered => {
-            // The sender is dropped only after an answer, or when the node stops.
-            let frame = frame.map_err(|_| Ended::Stopped)?;
-            let adapted = needs_stand_in.then(|| versions::with_stand_in(&frame)).flatten();
-            answer(writer, adapted.unwrap_or(frame)).await
-        }
+        // The sender is dropped only after an answer, or when the node stops.
+        frame = answered => answer(writer, frame.map_err(|_| Ended::Stopped)?).await,
         () = &mut gone => {
             if lock(&shared.waiting).remove(&ticket).is_some() {
                 report(&shared, ClientEvent::left(ticket)).await?;
             }
             Err(Ended::ClientLeft)
         }
+    }
+}
+
+/// The request in a frame, or the error for a client of another release, whose request may mean something else here.
+fn request_in(frame: &Bytes) -> Result<Result<ClientRequest, ClientError>, FrameError> {
+    let (head, tail) = frame::split(frame)?;
+    match check_client(&tail) {
+        Ok(()) => frame::from_postcard(head).map(Ok),
+        Err(refusal) => Ok(Err(refusal)),
     }
 }
 

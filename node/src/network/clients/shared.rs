@@ -12,7 +12,6 @@ use cortado_protocol::JobId;
 use cortado_protocol::client::{BatchOutcome, ClientResponse};
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::version::Protocols;
 use cortado_transport::{BufferPool, Endpoint, ReadError};
 use tokio::sync::{mpsc, oneshot};
 use tracing::Span;
@@ -87,8 +86,6 @@ impl ClientEvent {
 /// State shared by the tasks of all clients.
 pub(super) struct Shared {
     pub(super) endpoint: Endpoint,
-    /// The versions that this node speaks.
-    pub(super) protocols: Protocols,
     pub(super) events: mpsc::Sender<ClientEvent>,
     pub(super) history: History,
     pub(super) chaos: Option<Chaos>,

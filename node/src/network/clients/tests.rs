@@ -34,8 +34,7 @@ impl Port {
         let (to_core, events) = mpsc::channel(EVENTS);
         let bind = (Ipv4Addr::LOCALHOST, 0).into();
         let tls = &certificates.node(node(1));
-        let config =
-            ClientsConfig { bind, tls, protocols: Protocols::ALL, room: ROOM, sessions: None };
+        let config = ClientsConfig { bind, tls, room: ROOM, sessions: None };
         let clients =
             Clients::start(config, History::new(1), None, Arc::default(), to_core).unwrap();
         Self { clients, events, certificates, endpoints: Vec::new() }

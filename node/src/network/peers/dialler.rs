@@ -161,7 +161,7 @@ async fn greet(shared: &Shared, peer: NodeId, channel: Channel) -> Result<Greete
             // The connection has the exact reason of its loss.
             _ => return Err(lost(&connection)),
         };
-        let (terms, hello) = (shared.check(&greeting, peer).await.map_err(refuse)?, greeting.0);
+        let (terms, hello) = (shared.check(&greeting, peer).map_err(refuse)?, greeting.0);
         Ok(Greeted { connection: connection.clone(), reader, writer, hello, terms, resume })
     };
     match tokio::time::timeout(HELLO_TIMEOUT, greeting).await {

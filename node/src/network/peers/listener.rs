@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::NodeId;
-use cortado_protocol::frame::{FrameError, from_postcard, split};
+use cortado_protocol::frame::{from_postcard, split};
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame};
 use cortado_protocol::version::Terms;
@@ -114,7 +114,7 @@ async fn greet(
         Err(ReadError::Frame(_)) => return Err(refused(Refusal::Misbehaved)),
         Ok(None) | Err(ReadError::Lost(_)) => return Err(lost(connection)),
     };
-    match shared.check(&greeting, node).await {
+    match shared.check(&greeting, node) {
         Ok(terms) => Ok((reader, writer, greeting.0, terms)),
         Err(refusal) => {
             // This node's greeting shows the other side what differs.
@@ -139,7 +139,6 @@ fn take_seat(
     if let Some((old, _)) = seat.link.replace((connection.clone(), Arc::clone(answers))) {
         close(&old, 0u32.into(), "replaced by a newer link");
     }
-    // Release 0.2.0 allows no stream on a connection that it has dialled.
     if connection.side().is_server()
         && let Some(Ok(stream)) = connection.open_bi().now_or_never()
     {
@@ -170,16 +169,12 @@ async fn read(
     }
 }
 
-/// The number and the event of a frame; `None` if no version of the protocol allows the frame.
+/// The number and the event of a frame; `None` if the protocol does not allow the frame.
 fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<(u64, PeerEvent)> {
     let (head, tail) = split(frame).ok()?;
     match from_postcard(head) {
         Ok(LinkFrame::Message { seq, message }) => {
             Some((seq, PeerEvent::Input(Input::Message { conn, from, seq, message, tail })))
-        }
-        Err(FrameError::Unknown) => {
-            let (seq, head) = (LinkFrame::number_in(head)?, Bytes::copy_from_slice(head));
-            Some((seq, PeerEvent::Input(Input::Unknown { conn, from, seq, head })))
         }
         Ok(LinkFrame::Ack { .. }) | Err(_) => None,
     }

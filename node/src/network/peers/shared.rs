@@ -127,14 +127,14 @@ impl Shared {
     /// The frame of this node's greeting.
     pub(super) fn greeting(&self, seq: u64) -> Bytes {
         let PeersConfig { tls, boot, log, terms, .. } = &self.config;
-        let (version, cluster) = (terms.protocols.newest, tls.cluster().to_owned());
-        let hello = Hello { version, cluster, node: tls.node(), boot: *boot, log: *log, seq };
+        let cluster = tls.cluster().to_owned();
+        let hello = Hello { cluster, node: tls.node(), boot: *boot, log: *log, seq };
         frame::encode(&hello, &frame::to_postcard(terms))
     }
 
     /// Checks a greeting, and reads the terms in its tail. `node` is the name in the certificate. The core
     /// decides whether the terms fit: a link to a misfit stays up, so that both sides can say why.
-    pub(super) async fn check(
+    pub(super) fn check(
         &self,
         (hello, tail): &(Hello, Bytes),
         node: NodeId,
@@ -144,11 +144,6 @@ impl Shared {
         }
         if hello.node != node {
             return Err(Refusal::OtherNode);
-        }
-        if tail.is_empty() {
-            // If the core has ended, nobody asks who does not fit.
-            let _ = self.report(PeerEvent::Input(Input::Terms(node, None))).await;
-            return Err(Refusal::OtherVersion);
         }
         frame::first_of_postcard(tail).map_err(|_| Refusal::Misbehaved)
     }

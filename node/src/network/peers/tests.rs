@@ -6,7 +6,7 @@ use cortado_core::Input;
 use cortado_protocol::frame::encode;
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
-use cortado_protocol::version::{Protocols, Terms};
+use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, LogId, PROTOCOL_VERSION};
 use tokio::sync::mpsc::Receiver;
 
@@ -25,7 +25,7 @@ struct Node {
 }
 
 fn terms() -> Terms {
-    Terms { program: "p".to_owned(), protocols: Protocols::ALL, replicas: 3, min_copies: 2 }
+    Terms { program: "p".to_owned(), replicas: 3, min_copies: 2 }
 }
 
 impl Node {
@@ -363,21 +363,6 @@ async fn a_close_for_misbehaviour_is_distinguished_from_a_broken_link() {
 }
 
 #[tokio::test]
-async fn a_message_of_an_unknown_kind_reaches_the_core_and_the_link_goes_on() {
-    let (mut a, mut b) = first_dials_second();
-    let up = a.until(|event| matches!(event, PeerEvent::LinkUp { .. }));
-    let (up, _) = tokio::join!(up, b.step());
-    assert!(matches!(up, PeerEvent::LinkUp { terms: said, .. } if said == terms()));
-    // Message 0 is of kind 1,000.
-    let unknown = (0_u32, 0_u64, 1_000_u32, "a field");
-    a.peers.send(node(2), encode(&unknown, b""));
-    a.peers.send(node(2), message(1, b""));
-    let PeerEvent::Input(Input::Unknown { seq: 0, head, .. }) = b.event().await else { panic!() };
-    assert_eq!(head, to_postcard(&unknown));
-    assert!(matches!(b.event().await, PeerEvent::Input(Input::Message { seq: 1, .. })));
-}
-
-#[tokio::test]
 async fn a_gap_is_not_sent() {
     let (mut a, mut b) = first_dials_second();
     let up = a.until(|event| matches!(event, PeerEvent::LinkUp { .. }));
@@ -398,18 +383,11 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
     let mut b = Node::start(&certificates, 2, 1);
     let tls = certificates.node(node(3));
     let hostile = Endpoint::node(Kind::Peer, (Ipv4Addr::LOCALHOST, 0).into(), &tls).unwrap();
-    let hello = Hello {
-        version: PROTOCOL_VERSION,
-        cluster: "dev".into(),
-        node: node(3),
-        boot: 1,
-        log: LogId(3),
-        seq: 0,
-    };
+    let hello = Hello { cluster: "dev".into(), node: node(3), boot: 1, log: LogId(3), seq: 0 };
     let greetings = [
         // Claims another name than its certificate's.
         (encode(&Hello { node: node(1), ..hello.clone() }, b""), Refusal::OtherNode),
-        (encode(&hello, b""), Refusal::OtherVersion),
+        (encode(&hello, b""), Refusal::Misbehaved),
         (encode(&hello, b"\xff"), Refusal::Misbehaved),
         (encode(&Hello { cluster: "prod".into(), ..hello.clone() }, b""), Refusal::OtherCluster),
         (Bytes::from_static(&[5, 0, 0, 0, 255, 255, 255, 255, 9]), Refusal::Misbehaved),
@@ -426,12 +404,7 @@ async fn a_connection_that_breaks_the_protocol_is_closed_and_counted() {
         };
         assert_eq!(count(&b.peers.refusals()), count(&before) + 1, "{expected:?}");
     }
-    let outdated = b.event().await;
-    assert!(
-        matches!(outdated, PeerEvent::Input(Input::Terms(peer, None)) if peer == node(3)),
-        "{outdated:?}"
-    );
-    assert!(b.events.try_recv().is_err(), "the core must not hear of the others");
+    assert!(b.events.try_recv().is_err(), "the core must not hear of them");
 
     // The greeting is correct; the frame after it is not.
     let connection = hostile.dial(b.address(), Some(node(2))).await.unwrap();

@@ -4,7 +4,6 @@ use cortado_core::StateFile;
 use cortado_membership::KnownPeer;
 use cortado_protocol::JobId;
 use cortado_protocol::crash::{Cause, Crash};
-use cortado_protocol::version::Protocols;
 use cortado_upgrade::Formats;
 use golden::{Format, Golden};
 
@@ -14,8 +13,7 @@ use super::{Disk, ENTRY_RECORD, GENERATION, OWNER, Owner, PEERS};
 fn state_files_have_their_released_bytes() {
     let mut golden = Golden::new(Format::State, "node");
     let (folder, node) = (tempfile::tempdir().unwrap(), "node-1".parse().unwrap());
-    let Disk { state, .. } =
-        Disk::open(folder.path(), ("prod", node), Protocols::ALL, None).unwrap();
+    let Disk { state, .. } = Disk::open(folder.path(), ("prod", node), None).unwrap();
     assert_eq!(state.read(OWNER).unwrap(), Some(Owner { cluster: "prod".to_owned(), node }));
 
     state.save_generation(1_700_000_000_000).unwrap();

@@ -1,5 +1,5 @@
 //! The blocks into which a compaction packs events. Compressed bytes may change with zstd, so today's block is
-//! compared in its plain form, and the release's block is read.
+//! compared with that of the release by what both give.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,11 +10,10 @@ use cortado_engine::view::EventChunk;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::stream::{LetterFilter, Place};
 use cortado_protocol::view::{ALL_TIMES, BatchSet};
-use cortado_protocol::{Coverage, Edge, SlotSet, wide_hash};
+use cortado_protocol::{Coverage, Edge, SlotSet};
 use cortado_stream::compaction::PartTerms;
 use cortado_stream::{
-    Cut, Density, Scan, SlotIds, Worker, delta_identity, events_of_part, for_clients, layout_of,
-    scan_slot,
+    Cut, Scan, SlotIds, Worker, events_of_part, layout_of, scan_slot, without_columns,
 };
 use cortado_views::{FoldRequest, Scope, fold_views};
 use golden::{Format, Golden};
@@ -25,20 +24,9 @@ use crate::statements::{MIDNIGHT_MS, PLAN, corrections, event, map};
 type Answer = (Vec<(i64, Bytes, Described)>, u64, Vec<Edge>, Vec<Place>);
 /// A block's times, its numbers of events, sent bytes and conflicts, and its batches.
 type Described = ((i64, i64), u64, u64, u64, BTreeMap<Edge, Range<u64>>);
-/// The head of a block without its last field, which describes compressed bytes.
-type Head = (u32, [(i64, i64); 2], Option<i64>, Vec<u64>, KeyColumn, Vec<(u32, u32)>, (u32, u64));
-type KeyColumn = Option<(u64, u8, u8)>;
-
-/// The mark of a block, and the length and the hash of its head.
-const FIXED_BYTES: usize = 14;
 
 /// Compacts events that count, a copy, two conflicts of which one is erased, an update and a deletion.
 fn compact() -> Answer {
-    from_postcard(&compact_beside(Vec::new(), Density::Released))
-        .expect("the answer has its released form")
-}
-
-fn compact_beside(others: Vec<String>, density: Density) -> Bytes {
     let events = [
         event("a", 1, "1.25"),
         event("b", 2, "2"),
@@ -48,7 +36,7 @@ fn compact_beside(others: Vec<String>, density: Density) -> Bytes {
         event("a", 5, "5"),
         event("d", 6, "666"),
     ];
-    let (events, mut deltas) = ([events.into(), others].concat(), BTreeMap::new());
+    let mut deltas = BTreeMap::new();
     let (mut batches, mut ends) = (BatchSet::new(), Vec::new());
     for (publisher, number, payload) in
         [("p".to_owned(), 0, events.join("\n").into()), (Edge::name_of_lane(0), 1, corrections())]
@@ -75,56 +63,30 @@ fn compact_beside(others: Vec<String>, density: Density) -> Bytes {
         views: Vec::new(),
     };
     let (mut ids, disk) = (SlotIds::default(), MemoryScratch::new(0));
-    let worker = Worker { density, ..Worker::new(SlotSet::first(1), &deltas, &mut ids, &disk) };
+    let worker = Worker::new(SlotSet::first(1), &deltas, &mut ids, &disk);
     let answers = fold_views(&PLAN, PLAN.columns(), &[], &request, worker).expect("whole batches");
-    answers[0].1.clone()
-}
-
-/// The sections of a block, with their names.
-#[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-fn plain_sections(block: &[u8]) -> [(&'static str, Vec<u8>); 4] {
-    let (head, rest): (Head, _) = postcard::take_from_bytes(&block[FIXED_BYTES..]).unwrap();
-    let ((events_bytes, _), rest): ((usize, u64), _) = postcard::take_from_bytes(rest).unwrap();
-    let (typed, events) = rest.split_at(rest.len() - events_bytes);
-    // The events are packed like those of a batch.
-    type Section = (usize, Bytes);
-    let (packed, origins): ((Section, Section, Bytes, Section), Bytes) =
-        from_postcard(events).unwrap();
-    let identity = delta_identity(&to_postcard(&(0_u8, packed))).unwrap();
-    [
-        ("head", to_postcard(&head).into()),
-        ("columns and keys", typed.into()),
-        ("identity of the events", identity.to_be_bytes().into()),
-        ("terms and origins", zstd::decode_all(&origins[..]).unwrap()),
-    ]
+    from_postcard(&answers[0].1).expect("the answer has its released form")
 }
 
 #[test]
-fn a_compaction_makes_its_released_block() {
+fn a_compaction_makes_a_block_with_the_events_and_the_columns_of_the_released_one() {
     let mut golden = Golden::new(Format::Payloads, "parts");
     let (mut blocks, read, outdated, erased) = compact();
     let (step, block, described) = blocks.remove(0);
     golden.bytes("answer of the slot", &to_postcard(&(step, described, read, outdated, erased)));
-    plain_sections(&block).iter().for_each(|(name, bytes)| golden.bytes(name, bytes));
+    let released = Bytes::from(Golden::new(Format::Payloads, "read-parts").released("block"));
+    assert_eq!(scanned(&block), scanned(&released));
+    let sent = without_columns(block.clone()).unwrap();
+    assert!(sent.len() < block.len());
+    for block in [block, sent] {
+        assert_eq!(events_of_part(&block).unwrap(), events_of_part(&released).unwrap());
+    }
+    // These describe the released block.
+    for section in ["head", "columns and keys", "identity of the events", "terms and origins"] {
+        golden.released(section);
+    }
     golden.text("layout", layout_of(&PLAN, PLAN.columns()));
     golden.check();
-}
-
-#[test]
-fn a_dense_block_is_smaller_has_the_same_values_and_reaches_clients_in_its_released_form() {
-    let random = |number: u32| wide_hash(&number.to_le_bytes());
-    let others = Vec::from_iter((0..500).map(|number| {
-        event(&format!("{:032x}", random(number)), 7, &format!("{}", random(number) % 999))
-    }));
-    let [released, dense] = [Density::Released, Density::Dense].map(|density| {
-        from_postcard::<Answer>(&compact_beside(others.clone(), density)).unwrap().0.remove(0).1
-    });
-    assert!(dense.len() < released.len(), "{} of {}", dense.len(), released.len());
-    assert_eq!(events_of_part(&dense).unwrap(), events_of_part(&released).unwrap());
-    assert_eq!(scanned(&dense), scanned(&released));
-    let sent = for_clients(dense).unwrap();
-    assert_eq!(plain_sections(&sent)[2..], plain_sections(&released)[2..]);
-    assert_eq!(sent, for_clients(released).unwrap());
 }
 
 #[test]

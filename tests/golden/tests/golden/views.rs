@@ -47,55 +47,6 @@ fn a_view_makes_its_released_bytes_of_a_batch() {
     golden.check();
 }
 
-#[test]
-fn folds_have_their_released_bytes() {
-    let mut golden = Golden::new(Format::Protocol, "views");
-    let letters = LetterFilter {
-        ids: vec![Place { edge: publisher(), batch: 2, position: 3 }],
-        text: Some("acme".into()),
-    };
-    let terms = PartTerms {
-        retired_ms: 3,
-        erased_ms: 4,
-        kept_ms: 5,
-        step_ms: Some(6),
-        block_bytes: 7,
-        letters,
-    };
-    let find = Scope::Find(
-        vec![Probe { id: "a".into(), at_ms: -4 }],
-        Position { edge: publisher(), number: 3 },
-    );
-    for scope in [
-        Scope::New { from_ms: -2 },
-        Scope::Panes([3].into()),
-        Scope::Compact(terms),
-        find,
-        Scope::Repeats,
-        Scope::Keys([3].into(), [(ViewId(7), [8].into())].into()),
-        Scope::Displaced([Place { edge: Edge::publisher("p", 1), batch: 2, position: 3 }].into()),
-    ] {
-        let request = FoldRequest {
-            cut: cut(),
-            batches: batches(4),
-            near: batches(5),
-            scope,
-            schema_set: 6,
-            views: vec![ViewId(7)],
-        };
-        golden.value("Work Views", &request);
-    }
-    let place = |batch| json!({ "edge": publisher(), "batch": batch, "position": 6 });
-    let folded: Folded = of_json(json!({
-        "counts": counts(),
-        "conflicts": [{ "origin": place(7), "id": "a", "counts": place(8), "is_news": true }],
-        "displaced": [9],
-        "views": [{ "partials": [10], "failed": { "11": 12 }, "error": "no" }],
-    }));
-    golden.value("Folded", &folded);
-    golden.check();
-}
-
 fn manifest() -> Manifest {
     let progress = json!({ "stamp": 6, "closed_ms": 7, "final_ms": -8 });
     let run = json!({

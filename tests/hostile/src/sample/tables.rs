@@ -1,8 +1,8 @@
 //! The requests and the answers about the catalog and about blocks.
 
 use cortado_protocol::catalog::{
-    CatalogRequest, Commit, Content, Counters, Edit, Fate, Heading, Lease, Name, NameId, NameState,
-    Object, ObjectKind, Objects, Stripes, Verdict,
+    CatalogRequest, Commit, Content, Counters, Edit, Fate, Heading, Lease, Listing, Name, NameId,
+    NameState, Object, ObjectKind, Objects, Stripes, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, Manifest, ResultFile, TableFiles, TableTotal};
@@ -98,10 +98,8 @@ fn names() -> Vec<Name> {
 pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let (load, part) = (id(PartKind::Load), part().id);
     let catalog = [
-        CatalogRequest::List { wanted: vec![load], known: Some(2) },
         CatalogRequest::LIST,
         CatalogRequest::Abort(load),
-        CatalogRequest::Commit(commit().into()),
         CatalogRequest::Recover,
         CatalogRequest::Hold(Lease { version: 1, session: 2 }),
         CatalogRequest::FreeUnlisted,
@@ -148,7 +146,7 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
         changed: 4,
         content: Some(content),
     };
-    let listed = ClientResponse::Objects(Some(Objects {
+    let objects = Objects {
         version: 2,
         objects: vec![
             Object { kind: ObjectKind::Snapshot, ..object.clone() },
@@ -157,10 +155,11 @@ pub(super) fn responses() -> impl Iterator<Item = ClientResponse> {
         ],
         names: names(),
         is_provisional: true,
-    }));
+    };
+    let listed = ClientResponse::Listing(Listing { objects, ..Listing::default() });
     let options = ViewResponse::Options(ViewSpec { name: "v".into(), ..ViewSpec::default() });
     [Committed, Stale, Busy, Forbidden, Full, Unknown]
-        .map(ClientResponse::Verdict)
+        .map(|verdict| ClientResponse::Decided(verdict, 1))
         .into_iter()
         .chain([listed, ClientResponse::Stream(StreamResponse::View(options))])
         .chain(

@@ -22,7 +22,6 @@ use futures_util::{StreamExt, stream};
 
 use super::host::elapsed;
 use super::outside::Outside;
-use crate::opening::opened_by;
 
 pub(crate) const POLLING: Polling = Polling { wait: STATUS_WAIT, every: Duration::from_millis(20) };
 /// About so many bytes make a batch of a file: one or two rows.
@@ -88,17 +87,6 @@ impl Requests for SessionPort {
                 tokio::time::sleep(STATUS_WAIT).await;
             }
             match request {
-                // The lane then goes by the status alone.
-                _ if opened_by(&request).is_some()
-                    && self.planted == Some(PlantedBug::TrustListedLane) =>
-                {
-                    match self.inside.ask(request).await {
-                        Err(error) if error.kind == ErrorKind::Unavailable => {
-                            Ok((ClientResponse::Accepted, Bytes::new()))
-                        }
-                        answer => Ok(answer?),
-                    }
-                }
                 ClientRequest::Blocks(BlockRequest::Put { .. }) => {
                     let answer = Requests::ask(&*self.inside, request).await?;
                     self.hesitate().await;

@@ -143,10 +143,9 @@ pub(super) fn bad_scratch(seed: u64, nodes: usize) -> Option<(usize, BadScratch)
 }
 
 /// Every fifth cluster is upgraded while it works.
-pub(super) fn upgrade(seed: u64) -> Option<(Duration, Duration)> {
+pub(super) fn upgrade(seed: u64) -> Option<Duration> {
     let rng = &mut StdRng::seed_from_u64(seed ^ 0x0b_94ade);
-    let mut time = |ms| Duration::from_millis(rng.random_range(ms));
-    let upgrade = (time(100..3_000), time(100..1_500));
+    let upgrade = Duration::from_millis(rng.random_range(100..5_000));
     rng.random_bool(0.2).then_some(upgrade)
 }
 

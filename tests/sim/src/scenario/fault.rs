@@ -80,7 +80,7 @@ impl Fault {
 /// A fault that comes during a task of a stage, or right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// One of [`Strike::STAGES`] or [`Strike::PHASES`], `window`, a task of views, or `open`: a client at the node opens the lane of corrections.
+    /// One of [`Strike::STAGES`] or [`Strike::PHASES`], `window`, a task of views, or `open`: a client at the node opens the outbox of a stream.
     pub stage: &'static str,
     /// So many such tasks begin first.
     pub after: u32,

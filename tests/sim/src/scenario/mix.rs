@@ -41,7 +41,6 @@ impl Scenario {
     pub fn of_seed(seed: u64) -> Self {
         let drawn = Self::drawn(seed);
         let drawn = match seed % 7 {
-            3 => drawn.with_resharding(seed),
             5 | 6 => drawn.with_phases_struck(seed),
             _ => drawn,
         };

@@ -56,8 +56,7 @@ impl Scenario {
             // The streams are created first.
             let later = Duration::from_millis(rng.random_range(0..8_000));
             let times = self.faults.iter_mut().map(|(at, _)| at);
-            times.chain(self.upgrade.as_mut().map(|(at, _)| at)).for_each(|at| *at += later);
-            self.stays_old = self.upgrade.is_none() && rng.random_bool(0.15);
+            times.chain(self.upgrade.as_mut()).for_each(|at| *at += later);
             let cut = Strike { stage: "open", after: rng.random_range(0..4), fault: Fault::CutOff };
             self.strikes.extend(rng.random_bool(0.5).then_some(cut));
         }

@@ -32,27 +32,7 @@ impl Scenario {
             (strike.stage, strike.after) =
                 (["fold_views", "publish"][rng.random_range(0..2)], rng.random_range(0..30));
         }
-        let correction = (drawn.schemas.is_empty() && rng.random_bool(0.4))
-            .then(|| Duration::from_millis(rng.random_range(0..8_000)));
-        Self {
-            views: Some(Views { round_part, head_start, pace }),
-            correction,
-            changes: rng.random(),
-            ..drawn
-        }
-    }
-
-    /// The same if it has views, but these begin without shards. Faults strike while the views get them.
-    #[must_use]
-    pub fn with_resharding(mut self, seed: u64) -> Self {
-        let rng = &mut StdRng::seed_from_u64(seed ^ 0x5_4a2d);
-        if let Some(views) = self.views.filter(|_| self.steps.is_empty()) {
-            let at = views.head_start + Duration::from_millis(rng.random_range(2_000..6_000));
-            self.upgrade = Some((at, Duration::from_millis(rng.random_range(200..900))));
-            let fault = [Fault::Crash, Fault::Cut][rng.random_range(0..2)];
-            self.strikes.push(Strike { stage: "reshard", after: rng.random_range(0..8), fault });
-        }
-        self
+        Self { views: Some(Views { round_part, head_start, pace }), changes: rng.random(), ..drawn }
     }
 
     /// The same if it has views, but some phases of their work lose a host or get a second coordinator.
@@ -79,8 +59,7 @@ impl Scenario {
             && !faults.any(|fault| {
                 matches!(fault, Fault::Wipe | Fault::FlipBit | Fault::Join | Fault::Drain)
             });
-        let compares = self.upgrade.is_none() && !self.absence;
-        match self.publishers > 0 && self.nodes == 3 && keeps_copies && compares {
+        match self.publishers > 0 && self.nodes == 3 && keeps_copies && !self.absence {
             true => self.with(!seed, Fault::Twins, 2),
             false => self,
         }

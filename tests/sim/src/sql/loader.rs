@@ -173,7 +173,7 @@ impl Loader {
         let (asked_at, caller) = (elapsed(), self.port.caller());
         let ask = || self.port.ask(ClientRequest::Catalog(CatalogRequest::LIST));
         let mut tables = match self.machine.insist("listing", |_| false, ask).await?.0 {
-            ClientResponse::Objects(Some(list)) => list.objects,
+            ClientResponse::Listing(list) => list.objects.objects,
             other => return Err(Error::incomplete(format!("this is no list: {other:?}"))),
         };
         // An admin also sees the tables of writers, which have a journal of their own.

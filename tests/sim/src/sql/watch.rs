@@ -55,7 +55,6 @@ impl Watch {
 /// The tables and the loads that a request removes.
 fn removed_by(request: &ClientRequest) -> &[JobId] {
     match request {
-        ClientRequest::Catalog(CatalogRequest::Commit(commit)) => &commit.drops,
         ClientRequest::Catalog(CatalogRequest::Transact(transaction)) => &transaction.commit.drops,
         ClientRequest::Delete(job) => std::slice::from_ref(job),
         _ => &[],
@@ -91,7 +90,6 @@ impl Witness for Watch {
             return Ok(());
         };
         match (&**request, response) {
-            (_, ClientResponse::Objects(Some(list))) => self.learn(list),
             (_, ClientResponse::Listing(listing)) => self.learn(&listing.objects),
             (_, ClientResponse::Status(status)) if status.job.is_load() => {
                 if let ClientRequest::SubmitUnder(_, spec) = &**request {
@@ -101,12 +99,7 @@ impl Witness for Watch {
                     self.history.borrow_mut().done(now, status.job)?;
                 }
             }
-            (
-                _,
-                ClientResponse::Accepted
-                | ClientResponse::Verdict(Verdict::Committed)
-                | ClientResponse::Decided(Verdict::Committed, _),
-            ) => {
+            (_, ClientResponse::Accepted | ClientResponse::Decided(Verdict::Committed, _)) => {
                 removed_by(request)
                     .iter()
                     .for_each(|job| self.history.borrow_mut().deletes(*job, Some(now)));

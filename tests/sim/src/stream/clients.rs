@@ -33,10 +33,6 @@ impl StreamClients {
         for (number, begins) in scenario.replays.iter().enumerate() {
             all.push((Feed::replay(number), from(*begins, Way::Replay)));
         }
-        if let Some(begins) = scenario.correction {
-            let feed = Feed::correcting(seed, all.iter().map(|(feed, _)| feed));
-            all.push((feed, from(begins, Way::Lane)));
-        }
         let mut owner =
             StreamOwner::new(job, 8, scenario.retention).reloading(scenario.schemas.clone());
         owner.progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));

@@ -32,8 +32,6 @@ pub(crate) struct Feed {
 pub(super) enum Line {
     /// An event.
     Event { id: u64, content: u64, at_ms: i64 },
-    /// The new content of the event with this id and time. `None` deletes the event.
-    Correction { id: u64, content: Option<u64>, at_ms: i64 },
     /// It can't be read.
     Bad,
     /// It has a value that does not fit its column.
@@ -74,14 +72,6 @@ impl Line {
             Self::Event { id, content, at_ms } => {
                 let (at, key) = (time_text(*at_ms), key_of(*content));
                 format!("{{\"id\":\"e{id}\",\"at\":\"{at}\",\"key\":\"{key}\",\"n\":{content}}}")
-            }
-            &Self::Correction { id, content, at_ms } => {
-                let mut line = Vec::new();
-                Target { at_ms, id: format!("e{id}"), horizon_ms: None }.write(&mut line);
-                String::from_utf8_lossy(&line).into_owned()
-                    + &content
-                        .map(|content| Self::Event { id, content, at_ms }.text())
-                        .unwrap_or_default()
             }
             Self::Bad => "{\"id\":".to_owned(),
             Self::Misfit => MISFIT.to_owned(),
@@ -142,30 +132,6 @@ impl Feed {
             batches.push((lines, low));
         }
         Self::new(format!("p{number}"), rng.random_range(0..5) == 0, batches)
-    }
-
-    /// A statement that corrects some events of other feeds.
-    pub(crate) fn correcting<'f>(seed: u64, others: impl Iterator<Item = &'f Self>) -> Self {
-        let rng = &mut StdRng::seed_from_u64(seed ^ 0xc0_44ec);
-        let mut events = BTreeMap::new();
-        for line in others.flat_map(|feed| &feed.batches).flat_map(|(lines, _)| lines) {
-            if let &Line::Event { id, at_ms, .. } = line
-                && rng.random_bool(0.2)
-                && at_ms < START_MS + SENT_AFTER_MS
-            {
-                events.insert(
-                    id,
-                    Line::Correction {
-                        id,
-                        content: rng.random_bool(0.5).then(|| rng.random_range(0..9)),
-                        at_ms,
-                    },
-                );
-            }
-        }
-        let lines = Vec::from_iter(events.into_values());
-        let batches = lines.chunks(LETTERS).map(|lines| (lines.to_vec(), i64::MIN)).collect();
-        Self { clock: Clock::LATER, ..Self::new("a statement".to_owned(), true, batches) }
     }
 
     fn new(name: String, backfill: bool, batches: Vec<(Vec<Line>, i64)>) -> Self {

@@ -376,8 +376,7 @@ impl StreamOwner {
             frame::from_postcard::<Vec<Bytes>>(tail).map_err(|error| error.to_string())?
         };
         for part in parts {
-            let mut events = StoredEvent::decode_all(&part).map_err(|error| error.to_string())?;
-            events.retain(|_| !edge.is_correction());
+            let events = StoredEvent::decode_all(&part).map_err(|error| error.to_string())?;
             for StoredEvent { batch, position, id, raw, .. } in events {
                 let place = Place { edge, batch, position };
                 let event = (id, String::from_utf8_lossy(&raw).into_owned());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::generation::BatchSize;
-use cortado_sdk::publisher::{self, Events, Lane, Live, LiveOptions, Naming};
+use cortado_sdk::publisher::{self, Events, Live, LiveOptions, Naming};
 use cortado_sdk::repeatable::{Numbering, Repeatable};
 use cortado_sdk::upload::{PublisherPort, Read, reads_from};
 use cortado_sdk::{Error, requests, terms};
@@ -39,8 +39,6 @@ pub(super) enum Way {
     Live,
     /// The same, with the dead letters of the stream as its feed.
     Replay,
-    /// As for a statement.
-    Lane,
 }
 
 /// How a producer behaves.
@@ -130,7 +128,6 @@ impl Producer {
         match self.habits.way {
             Way::Repeatable => self.publish_repeatable().await,
             Way::Live | Way::Replay => self.publish_live(port).await,
-            Way::Lane => self.correct(port).await,
         }
     }
 
@@ -234,30 +231,5 @@ impl Producer {
             self.rest(at).await;
         }
         Ok(live.end().await?)
-    }
-
-    /// The model knows one correction of an event, so a commit with an unknown outcome is not repeated.
-    async fn correct(&self, port: PublisherPort<'_>) -> Result<(), Error> {
-        if self.done.get() > 0 {
-            return Ok(());
-        }
-        let taken_back = || Error::unreachable("the statement was taken back");
-        let mut lane = Lane::open(port, 0..1, terms::random()).await?;
-        for (lines, _) in self.feed.batches() {
-            lane.send(self.payload(lines)).await?.then_some(()).ok_or_else(taken_back)?;
-        }
-        let record = Record {
-            statement: "UPDATE".into(),
-            by: "sim".into(),
-            at: time_text(START_MS),
-            events: 0,
-        };
-        self.done.set(usize::MAX);
-        if !lane.commit(&record, i64::MIN).await? {
-            self.done.set(0);
-            return Err(taken_back());
-        }
-        self.feed.batches().for_each(|(lines, _)| self.deliver(lines));
-        Ok(())
     }
 }

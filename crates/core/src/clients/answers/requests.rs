@@ -270,7 +270,6 @@ impl Answers {
             | ClientRequest::Cluster
             | ClientRequest::Jobs { .. }
             | ClientRequest::JobStates { .. }
-            | ClientRequest::Loads { .. }
             | ClientRequest::Catalog(_)
             | ClientRequest::Blocks(_)
             | ClientRequest::Keep(_)

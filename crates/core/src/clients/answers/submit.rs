@@ -131,15 +131,10 @@ fn submitted(
     if !job.keeps_nothing() {
         facts.replicas_suffice().map_err(ClientError::from)?;
     }
-    facts.admits(rules)?;
+    rules.check()?;
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
-    let new = bound.stream.as_deref().and_then(StreamPlan::needs_protocol_25);
-    if let Some(what) = new.filter(|_| !facts.has_protocol_25()) {
-        let advice = "upgrade all nodes first; see `cortado nodes`";
-        return refuse(ErrorKind::BadInput, format!("{what} needs protocol 25: {advice}"));
-    }
     let creates_table = job.is_load() && PartId::of(job).is_none_or(|part| part.creates);
     if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
         check_outside_of_schemas(facts, &spec.plan_name)?;

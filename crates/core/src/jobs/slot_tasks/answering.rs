@@ -72,6 +72,6 @@ impl SlotTasks {
         if key.0 == facts.config.node || facts.members.is_reachable(key.0) {
             self.sent.insert(key, Sent { job, at: facts.now, losses });
         }
-        shipping::send_outputs(facts, out, key, job, &outputs);
+        shipping::send_outputs(out, key, job, &outputs);
     }
 }

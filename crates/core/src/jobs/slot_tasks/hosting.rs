@@ -10,7 +10,6 @@ use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet};
-use cortado_stream::Density;
 use cortado_views::{Address, Fences, Run};
 
 use crate::facts::Facts;
@@ -111,7 +110,6 @@ impl Lease {
                 .map(|(_, bytes)| bytes)
                 .collect(),
             jumps: facts.jobs.get(job)?.stream().heritage.jumps.clone(),
-            density: Density::of(facts.has_protocol_25()),
             request,
         })
     }

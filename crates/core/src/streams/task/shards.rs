@@ -12,7 +12,7 @@ use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{ViewId, ViewResponse};
 use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
-use cortado_stream::{Density, PackedRows};
+use cortado_stream::PackedRows;
 use cortado_views::{Compaction, Label, Parcel, Sharding, Sweep, TreeError, merge_partials};
 
 use super::shard_reader::ShardReader;
@@ -35,8 +35,6 @@ pub struct ShardTask {
     /// The encoded [`Parcel`]s of a fold.
     pub(crate) parcels: Vec<Bytes>,
     pub(crate) jumps: Jumps,
-    /// The form of the rows that it publishes.
-    pub(crate) density: Density,
 }
 
 impl ShardTask {
@@ -155,9 +153,8 @@ impl ShardTask {
         let (rows, swept, digests) =
             self.reader.read(view, records, |reading| sweep.step(self.label(view), reading))?;
         made.resident.extend(digests.into_iter().map(|stripe| (name, stripe)));
-        let pieces = in_pieces(&rows, ROWS_BYTES, String::len)
-            .map(|rows| PackedRows::of(rows, self.density))
-            .collect();
+        let pieces =
+            in_pieces(&rows, ROWS_BYTES, String::len).map(|rows| PackedRows::of(rows)).collect();
         let bytes = rows.iter().map(|row| row.len() as u64).sum();
         Ok(SweepAnswer { swept, pieces, rows: rows.len() as u64, bytes })
     }

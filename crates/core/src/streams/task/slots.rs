@@ -7,7 +7,7 @@ use cortado_engine::mebi;
 use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
-use cortado_stream::{for_clients, stored_events};
+use cortado_stream::{stored_events, without_columns};
 use std::collections::BTreeMap;
 
 pub(crate) use self::fold::{FoldTask, Target};
@@ -31,7 +31,7 @@ pub(crate) fn events(
         let mut all = BTreeMap::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
         for_each(entries, records, |entry, wanted| {
             for (slot, delta) in entry.deltas().filter(|(slot, _)| wanted.contains(*slot)) {
-                all.insert(slot, for_clients(delta)?);
+                all.insert(slot, without_columns(delta)?);
             }
             Ok(())
         })?;

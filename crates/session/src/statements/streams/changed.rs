@@ -11,7 +11,6 @@ use cortado_sdk::publisher::{newest_rules, now_ms};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
-use crate::Transaction;
 use crate::draft::NewEvents;
 use crate::local::scratch::TemporaryFiles;
 use crate::names::check_target;
@@ -63,7 +62,6 @@ pub(crate) async fn changed_stream(
         .unwrap_or_else(|| Lines::new(run.cx.folder(), validator.schema.plan.has_arrival_times()));
     let mut returned = None;
     if run.cx.statement().and_then(Statement::returning).is_some() {
-        check_upgraded(run.txn, "RETURNING").await?;
         returned = Some(new_part(run, validator.schema.columns.typed()).await?);
     }
     Ok(Some(ChangedStream {
@@ -74,12 +72,6 @@ pub(crate) async fn changed_stream(
         returned,
         checked_at_ms: i64::MIN,
     }))
-}
-
-/// Checks that the cluster has what a clause needs on a stream.
-pub(super) async fn check_upgraded(txn: &Transaction, clause: &str) -> Result<(), Error> {
-    let message = format!("{clause} works on a stream once all nodes are upgraded");
-    txn.require_outboxes(Error::coded(SqlState::UNSUPPORTED, message)).await
 }
 
 /// The catalog names the newest schema set of a stream with an open outbox, so most statements need no request for it.

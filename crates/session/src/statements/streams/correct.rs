@@ -10,7 +10,7 @@ use cortado_stream::hidden_columns;
 use cortado_stream::parse_time;
 use cortado_stream::time_text;
 
-use super::changed::{ChangedStream, check_upgraded, into_table, new_part};
+use super::changed::{ChangedStream, into_table, new_part};
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Events, Form};
 use crate::streams::typed::Packer;
@@ -33,17 +33,7 @@ pub(crate) async fn correct_events(
             Answer::Updated { table, rows }
         }
     };
-    if run.txn.has_outboxes() {
-        return correct(run, changed, change).await?.finish(run, answer).await;
-    }
-    if !run.cx.is_alone() {
-        check_upgraded(run.txn, "UPDATE or DELETE as a part of a transaction").await?;
-    }
-    // The query runs under the lock of corrections.
-    let name = changed.stream.name.clone();
-    let mut lane = run.txn.open_lane(changed.stream.job(), 0..1, changed.validator.set).await?;
-    let lines = lane.during(correct(run, changed, change)).await.map(|changed| changed.lines);
-    Ok(answer(name, run.txn.publish(lane, lines).await?))
+    correct(run, changed, change).await?.finish(run, answer).await
 }
 
 async fn correct(
@@ -67,7 +57,6 @@ pub(super) async fn upsert(
     insert: &Insert,
     conflict: &OnConflict,
 ) -> Result<ChangedStream, Error> {
-    check_upgraded(run.txn, "ON CONFLICT DO UPDATE").await?;
     let schema = &changed.validator.schema;
     let mut new =
         new_part(run, schema.columns.typed().into_iter().chain(hidden_columns()).collect()).await?;

@@ -40,7 +40,7 @@ pub(crate) async fn insert_events(
                 insert_new(run, changed, events, insert.on_conflict.is_some()).await?
             }
             // Such an event is named by its place, which the later statements of its transaction can't know.
-            None if !has_key && run.cx.is_in_block && run.txn.has_outboxes() => {
+            None if !has_key && run.cx.is_in_block => {
                 let statement = [terms::random(), terms::random()];
                 changed
                     .write(events, move |lines, event| {

@@ -57,8 +57,6 @@ async fn acknowledge(
     let port = Arc::clone(&run.txn.remote()?.port);
     run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
     stream.check_running()?;
-    let message = "this statement needs all nodes to run this release; see `cortado nodes`";
-    run.txn.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await?;
     let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), Reach::Times(0..0));
     let look =
         || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);

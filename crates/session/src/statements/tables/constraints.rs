@@ -32,8 +32,7 @@ async fn new_companion(
 }
 
 /// Checks that a table can get another constraint. Unfinished loads would escape it, so they are given up.
-pub(super) async fn admit(run: &mut Run<'_>, table: &Table, what: &str) -> Result<(), Error> {
-    run.require_protocol_25(what).await?;
+pub(super) async fn admit(run: &mut Run<'_>, table: &Table) -> Result<(), Error> {
     run.txn.catalog().await?.write(table, &Keys::NONE).ends_loads = true;
     check_count(table)
 }
@@ -143,7 +142,7 @@ pub(crate) async fn add_index(
     check_count(table)?;
     if kind != IndexKind::Plain {
         places(table, &Vec::from_iter(new.items.iter().flat_map(|(column, _)| column.clone())))?;
-        admit(run, table, "UNIQUE").await?;
+        admit(run, table).await?;
         index.companion = Some(build_index(run, table, &index).await?);
     }
     table.extras.indexes.push(index);
@@ -170,7 +169,7 @@ pub(super) async fn add_foreign_key(
     table: &mut Table,
     new: &NewForeignKey,
 ) -> Result<(), Error> {
-    admit(run, table, "a foreign key").await?;
+    admit(run, table).await?;
     let name = run.txn.in_path(run.cx.search_path().as_deref(), &new.table).await?;
     let found = run
         .txn

@@ -157,7 +157,7 @@ async fn use_sequence(
     table: &mut Table,
     identity: Identity,
 ) -> Result<(), Error> {
-    admit(run, table, "a column with a sequence").await?;
+    admit(run, table).await?;
     let own = &table.columns[identity.column];
     if own.ty != Type::Int {
         let message = format!(

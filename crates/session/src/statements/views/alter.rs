@@ -14,7 +14,7 @@ use cortado_sdk::Error;
 use super::definition::{define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
 use crate::names::{check_new_name, claim_name, undefined};
-use crate::statements::dependents::{NewColumns, check_readers, check_renaming};
+use crate::statements::dependents::{NewColumns, check_readers};
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -82,7 +82,6 @@ pub(crate) async fn rename_view(
     let (named, stream) = (&old.named, &old.named.stream);
     check_new_name(run.txn, stream, new).await?;
     claim_name(run, Kind::View, &stream.name_of(new)).await?;
-    check_renaming(run, named).await?;
     let access = run.txn.access().await?;
     if [named.target(), stream.target_of(new)]
         .into_iter()

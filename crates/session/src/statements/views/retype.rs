@@ -30,9 +30,6 @@ pub(crate) async fn widen_views(
             Error::coded(SqlState::DEPENDENTS, message)
         };
         run.cx.check_outside_of_transactions()?;
-        let too_early =
-            refusal("can follow it once all nodes speak protocol 25; see `cortado nodes`");
-        run.txn.require_protocol_25(too_early).await?;
         let unfit = |why| refusal(&format!("can't take the new type: {why}"));
         let definition = old.view.with_input(column).map_err(unfit)?;
         let new = View::open(&definition).map_err(unfit)?;

@@ -60,12 +60,6 @@ pub(super) async fn install_successor(
     let new = (!definition.is_empty()).then(|| View::open(&definition));
     let new = new.transpose()?;
     let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
-    if let Some(heir) = heir.as_ref().filter(|_| new.is_some())
-        && (!heir.has_same_spelling_of_keys()
-            || !heir.has_same_spelling_of_states() && has_retired(&*port, named).await?)
-    {
-        require_protocol_25(run.txn, named).await?;
-    }
     let succession = Succession {
         statement: terms::random(),
         of: named.id,
@@ -139,13 +133,4 @@ async fn tell_of_history(run: &mut Run<'_>, named: &NamedView, heir: Heir<'_>, n
 /// Whether the stream of a view has retired events.
 pub(super) async fn has_retired(port: &dyn Port, view: &NamedView) -> Result<bool, Error> {
     Ok(streams::status(port, view.stream.job()).await?.retired_ms().is_some())
-}
-
-async fn require_protocol_25(txn: &Transaction, view: &NamedView) -> Result<(), Error> {
-    let message = format!(
-        "this change could lose what the view '{}' keeps of retired events, until all nodes speak protocol 25: \
-         finish the upgrade first; see `cortado nodes`",
-        view.name()
-    );
-    txn.require_protocol_25(Error::coded(SqlState::UNSUPPORTED, message)).await
 }

@@ -28,7 +28,7 @@ pub(super) struct Errand {
     pub(super) outcome: Option<Result<(), Error>>,
 }
 
-/// The transactions of each session. With [`Scope::Apart`] they use no credits and no stream.
+/// The transactions of each session. With [`Scope::Tables`] they use no credits and no stream.
 pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Vec<Errand>> {
     let (table, keys, kinds) = match scope {
         Scope::Spanning if rng.random_bool(0.8) => (CREDITS, CUSTOMERS, 16),

@@ -94,8 +94,6 @@ pub(crate) struct Journal {
     /// They are restored after the run.
     pub(crate) backups: Vec<Backup>,
     pub(super) usage: Usage,
-    /// When all running nodes first had protocol 25 in force.
-    pub(crate) protocol_25_since: Option<Duration>,
     history: Vec<Observed>,
     /// The writers whose scripts have not ended.
     pub(super) writing: usize,

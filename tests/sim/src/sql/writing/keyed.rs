@@ -23,7 +23,7 @@ impl Keyed {
         let is_covered = |statement: &Statement| match statement {
             Statement::Table(_, Action::Charge { returns, .. }) => !returns,
             Statement::Table(..) => statement.is_change(),
-            _ if scope == Scope::Apart => false,
+            _ if scope == Scope::Tables => false,
             Statement::Stream(_, OnEvents::Insert(_) | OnEvents::Upsert(_)) => true,
             // Only their answers tell whether their events were retired.
             Statement::Stream(_, OnEvents::Add(..) | OnEvents::Delete(_)) => statements.len() == 1,

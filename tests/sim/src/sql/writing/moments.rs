@@ -25,21 +25,15 @@ struct Moment {
 }
 
 impl Moment {
-    /// Reads all objects, each name followed by `clause`. With lanes, each stream has a moment of its own.
+    /// Reads all objects, each name followed by `clause`.
     async fn read(&self, session: &mut Session, clause: &str) -> Result<Vec<Observed>, Error> {
-        let mut moments = BTreeMap::<_, Vec<_>>::new();
+        let mut answers = Vec::new();
         let of_meters = self.scope.into_iter().flat_map(script::read_meters);
         for read in script::read_tables().into_iter().chain(of_meters) {
             let answer = Answer::of(execute(session, &(read.sql() + clause)).await)?;
-            let apart = match read {
-                Statement::Stream(stream, _) if self.scope == Some(Scope::Apart) => Some(stream),
-                _ => None,
-            };
-            moments.entry(apart).or_default().push((read, answer));
+            answers.push((read, answer));
         }
-        let observed =
-            |answers| Observed { during: self.during.clone(), answers, effect: Effect::None };
-        Ok(moments.into_values().map(observed).collect())
+        Ok(vec![Observed { during: self.during.clone(), answers, effect: Effect::None }])
     }
 }
 

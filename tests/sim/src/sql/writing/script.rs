@@ -26,21 +26,15 @@ pub struct Metering {
     pub transactions: usize,
 }
 
-/// What a transaction may do with streams.
+/// What the transactions of a writer use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Each statement on a stream is alone in its transaction, as lanes need it.
-    Apart,
-    /// From protocol 25 on, transactions span tables and streams, and snapshots and backups have one moment.
+    /// Only tables.
+    Tables,
+    /// Transactions span tables and streams, and snapshots and backups have one moment.
     Spanning,
     /// The same, and some tables have constraints.
     Constrained,
-}
-
-impl Scope {
-    pub(super) fn streams(self) -> &'static [&'static str] {
-        if self == Self::Apart { &STREAMS[..1] } else { &STREAMS }
-    }
 }
 
 /// What one transaction is for.
@@ -80,9 +74,9 @@ pub(super) fn read_meters(scope: Scope) -> Vec<Statement> {
     let reads = |stream: &&'static str| {
         [OnEvents::Select, OnEvents::SelectView].map(|read| Statement::Stream(stream, read))
     };
-    let credits = (scope != Scope::Apart).then_some(Statement::Table(CREDITS, Action::Select));
+    let credits = [Statement::Table(CREDITS, Action::Select)];
     let linked = if scope == Scope::Constrained { constraints::read() } else { Vec::new() };
-    scope.streams().iter().flat_map(reads).chain(credits).chain(linked).collect()
+    STREAMS.iter().flat_map(reads).chain(credits).chain(linked).collect()
 }
 
 /// A transaction over tables.
@@ -143,19 +137,14 @@ impl Usage {
         if scope == Scope::Constrained && rng.random_bool(0.6) {
             return Intent::Run(constraints::drawn(rng));
         }
-        let streams = scope.streams();
         let first = usize::from(rng.random_bool(0.2));
         let [own, other] = [first, first + 1]
-            .map(|at| move |action| Statement::Stream(streams[at % streams.len()], action));
+            .map(|at| move |action| Statement::Stream(STREAMS[at % STREAMS.len()], action));
         let (table, up_to) = (TABLES[rng.random_range(0..2)], rng.random_range(0..KEYS));
         let pay = Statement::Table(table, Action::Add { up_to, amount: -rng.random_range(1..100) });
         let read = if rng.random() { OnEvents::Select } else { OnEvents::SelectView };
-        let kinds = match scope {
-            Scope::Apart => 8,
-            Scope::Spanning | Scope::Constrained => 26,
-        };
-        let (kind, known) = (rng.random_range(0..kinds), self.known(rng));
-        let mut change = || self.change(rng, metering, scope);
+        let (kind, known) = (rng.random_range(0..26), self.known(rng));
+        let mut change = || self.change(rng, metering);
         Intent::Run(match kind {
             0..6 => vec![own(change())],
             6 => vec![own(read)],
@@ -177,16 +166,16 @@ impl Usage {
         })
     }
 
-    fn change(&mut self, rng: &mut StdRng, metering: Metering, scope: Scope) -> OnEvents {
+    fn change(&mut self, rng: &mut StdRng, metering: Metering) -> OnEvents {
         let (id, amount) = (self.known(rng), rng.random_range(1..1_000) * 1_000);
-        match rng.random_range(0..if scope == Scope::Apart { 8 } else { 13 }) {
+        match rng.random_range(0..13) {
             0..4 => OnEvents::Insert(self.events(rng)),
             4 => OnEvents::Delete(id),
             8..10 => OnEvents::InsertFresh(self.events(rng)),
             10..12 => {
                 OnEvents::Upsert(self.events(rng).into_iter().map(|(id, _)| (id, amount)).collect())
             }
-            // A lane misses the events that are inserted beside it. And of a range that is partly retired, an unheard
+            // Of a range that is partly retired, an unheard
             // answer would leave open what has changed.
             12 if !metering.retires => OnEvents::Add(id..=id + KEPT, amount),
             _ => OnEvents::Add(id..=id, amount),

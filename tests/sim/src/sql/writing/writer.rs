@@ -56,9 +56,12 @@ pub(crate) fn writer(
     let (scenario, hesitation) = (scenario.clone(), Arc::new(Mutex::new(hesitation)));
     Hosted::new(async move |machine| {
         let folder = TempDir::new().map_err(|error| error.to_string())?;
-        let (process, scope) = (None, Scope::Apart);
-        let widest = if scenario.constraints { Scope::Constrained } else { Scope::Spanning };
-        Writer { machine, scenario, journal, rng, folder, hesitation, process, scope, widest }
+        let scope = match scenario.metering {
+            None => Scope::Tables,
+            Some(_) if scenario.constraints => Scope::Constrained,
+            Some(_) => Scope::Spanning,
+        };
+        Writer { machine, scenario, journal, rng, folder, hesitation, process: None, scope }
             .run()
             .await
     })
@@ -73,10 +76,7 @@ struct Writer {
     folder: TempDir,
     hesitation: Arc<Mutex<Option<Duration>>>,
     process: Option<Process>,
-    /// What the protocol in force allows.
     scope: Scope,
-    /// What it becomes with protocol 25.
-    widest: Scope,
 }
 
 struct Process {
@@ -100,7 +100,6 @@ impl Writer {
         self.create_streams().await?;
         let count = self.rng.random_range(3..=6);
         for _ in 0..self.scenario.metering.map_or(count, |metering| metering.transactions) {
-            self.widen_scope().await?;
             let intent = match self.scenario.metering.filter(|_| self.rng.random_bool(0.85)) {
                 Some(metering) => {
                     self.journal.borrow_mut().usage.intent(&mut self.rng, metering, self.scope)
@@ -126,32 +125,17 @@ impl Writer {
 
     async fn create_streams(&mut self) -> Result<(), String> {
         let Some(Metering { retires, .. }) = self.scenario.metering else { return Ok(()) };
-        let scope = if self.scenario.stays_old { Scope::Apart } else { Scope::Spanning };
-        for sql in scope.streams().iter().flat_map(|stream| definitions(stream, retires)) {
+        for sql in STREAMS.iter().flat_map(|stream| definitions(stream, retires)) {
             self.transact(&Intent::Define(sql)).await?;
         }
-        Ok(())
-    }
-
-    /// Lets transactions span streams, in a new process, once protocol 25 is in force.
-    async fn widen_scope(&mut self) -> Result<(), String> {
-        let since = self.journal.borrow().protocol_25_since;
-        if self.scenario.metering.is_some()
-            && self.scope == Scope::Apart
-            && since.is_some_and(|since| elapsed() > since + TERMS_TIME)
-        {
-            (self.scope, self.process) = (self.widest, None);
-            while self.transact(&script::create_credits()).await? == Effect::Unknown {}
-            let linked = Intent::Run(constraints::create());
-            while self.scope == Scope::Constrained
-                && self.transact(&linked).await? == Effect::Unknown
-            {}
+        while self.transact(&script::create_credits()).await? == Effect::Unknown {}
+        let linked = Intent::Run(constraints::create());
+        while self.scope == Scope::Constrained && self.transact(&linked).await? == Effect::Unknown {
         }
         Ok(())
     }
 
     async fn audit(&mut self) -> Result<(), String> {
-        self.widen_scope().await?;
         let unsettled = self.journal.borrow().unsettled();
         for request in unsettled {
             self.ask(request).await?;
@@ -318,8 +302,8 @@ impl Writer {
     async fn list_parts(&self) -> Result<(), String> {
         let asked_at = elapsed();
         match self.ask(CatalogRequest::LIST).await? {
-            ClientResponse::Objects(Some(list)) => {
-                self.journal.borrow_mut().list(asked_at, &list.objects)
+            ClientResponse::Listing(list) => {
+                self.journal.borrow_mut().list(asked_at, &list.objects.objects)
             }
             other => Err(format!("this is no list: {other:?}")),
         }

@@ -216,7 +216,7 @@ impl Checker<'_> {
         let expected = EventCounts {
             received: (fates.len() + self.model.invalid.len()) as u64,
             counted: with(Fate::Counted).count() as u64,
-            duplicates: with(Fate::Duplicate).chain(with(Fate::Deleted)).count() as u64,
+            duplicates: with(Fate::Duplicate).count() as u64,
             dead: dead().count() as u64,
             open: 0,
             retired: with(Fate::TooLate).count() as u64,
@@ -225,7 +225,6 @@ impl Checker<'_> {
             return Err(format!("expected {expected:?} in the end, got {:?}", end.events));
         }
         self.checked.too_late = expected.retired;
-        self.checked.corrected = with(Fate::Deleted).count() as u64;
         self.checked.parts = self.checkpoints.parts();
         let dropped = self.analyst.journal.dropped_rows("deadletter.validation", &self.checkpoints);
         let dropped: Vec<Value> =

@@ -27,8 +27,6 @@ pub(super) enum Fate {
     Duplicate,
     Conflict,
     TooLate,
-    /// A correction has replaced it.
-    Deleted,
 }
 
 /// The cut as of which the events before each time were retired.
@@ -40,8 +38,6 @@ pub(super) struct Model {
     events: Vec<Event>,
     /// The lines that are no valid events.
     pub(super) invalid: Vec<Place>,
-    /// The corrections that have no content.
-    tombstones: Vec<Event>,
 }
 
 impl Model {
@@ -56,12 +52,6 @@ impl Model {
                     Line::Event { id, content, at_ms } if is_valid => {
                         model.events.push(Event { id, at_ms, place, content });
                     }
-                    Line::Correction { id, content: Some(content), at_ms } => {
-                        model.events.push(Event { id, at_ms, place, content })
-                    }
-                    Line::Correction { id, content: None, at_ms } => {
-                        model.tombstones.push(Event { id, at_ms, place, content: 0 })
-                    }
                     _ => model.invalid.push(place),
                 }
             }
@@ -72,11 +62,7 @@ impl Model {
 
     /// A cut with all events.
     pub(super) fn whole(&self) -> Cut {
-        self.events
-            .iter()
-            .chain(&self.tombstones)
-            .map(|event| (event.place.edge, event.place.batch + 1))
-            .collect()
+        self.events.iter().map(|event| (event.place.edge, event.place.batch + 1)).collect()
     }
 
     /// The events of a cut with their fates. The fate of a retired event does not change any more.
@@ -88,25 +74,12 @@ impl Model {
                 let retired =
                     retirements.range(event.at_ms + 1..).next().map_or(cut, |(_, cut)| cut);
                 let precedes = |other: &&Event| {
-                    !other.place.edge.is_correction()
-                        && event.at_ms - other.at_ms <= HORIZON_MS
+                    event.at_ms - other.at_ms <= HORIZON_MS
                         && has(cut, other)
                         && has(retired, other)
                 };
-                let corrections = copies
-                    .iter()
-                    .filter(|other| other.place.edge.is_correction())
-                    .chain(&self.tombstones);
-                let mut corrections = corrections
-                    .filter(|other| other.id == event.id && has(cut, other) && has(retired, other));
                 let fate = match copies[..nth].iter().find(precedes) {
                     _ if !has(retired, event) => Fate::TooLate,
-                    _ if event.place.edge.is_correction() => Fate::Counted,
-                    _ if corrections
-                        .any(|other| (event.at_ms - other.at_ms).abs() <= HORIZON_MS) =>
-                    {
-                        Fate::Deleted
-                    }
                     None => Fate::Counted,
                     Some(first) if (first.at_ms, first.content) == (event.at_ms, event.content) => {
                         Fate::Duplicate

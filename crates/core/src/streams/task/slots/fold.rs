@@ -10,7 +10,7 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, EntryKey, Slot, SlotSet};
 use cortado_stream::compaction::PartNames;
 use cortado_stream::rekey::{RekeyedDeltas, Rekeying};
-use cortado_stream::{Batch, Deltas, Density, SlotIds, Worker};
+use cortado_stream::{Batch, Deltas, SlotIds, Worker};
 use cortado_views::{FoldRequest, TreeError, fold_slots, fold_views};
 use cortado_windows::{Wanted, fold_windows};
 
@@ -68,9 +68,7 @@ impl FoldTask {
         let Self { slots, memory, ids_memory, now, .. } = *self;
         let (deltas, scratch) =
             (&Logged { task: self, records }, &ScratchOf { records, demand: None });
-        let density = Density::of(self.destination.is_some());
-        let worker =
-            Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now, density };
+        let worker = Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now };
         let plain = |outputs: Vec<_>| Ok(Products::from(outputs));
         let outputs = match &self.target {
             Target::Windows(wanted) => fold_windows(stream, wanted, worker).map(plain),
