@@ -74,7 +74,27 @@ groups:
           summary: '{{ $labels.cluster }} cannot lose another node'
           description: >-
             The next failure may stop queries or writes. Start the nodes that `cortado nodes` shows as down,
-            or add nodes.
+            free the disks that it shows as full, or add nodes.
+
+      - alert: CortadoTooFewCopies
+        expr: max by (cluster) (cortado_copies_too_few) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.cluster }} acknowledges data that only one disk has'
+          description: >-
+            The loss of one disk may lose data, although the cluster has the members for more copies. Run
+            `cortado raise-copies`.
+
+      - alert: CortadoPossibleLoss
+        expr: max by (cluster) (cortado_loss_unaccepted) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.cluster }} may have lost acknowledged events'
+          description: >-
+            Lost disks may have had their last copies, so no stream answers queries. Put back the data folders
+            that still exist, and run `cortado accept-loss`.
 
       - alert: CortadoNoZoneLossTolerated
         expr: max by (cluster) (cortado_zone_loss_tolerated) == 0

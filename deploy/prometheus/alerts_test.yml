@@ -66,6 +66,30 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cortado_copies_too_few{cluster="bad", job="cortado", instance="b"}', values: '0+0x5 1+0x15'}
+      - {series: 'cortado_copies_too_few{cluster="well", job="cortado", instance="w"}', values: '0+0x20'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoTooFewCopies", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoTooFewCopies", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'cortado_loss_unaccepted{cluster="bad", job="cortado", instance="b"}', values: '0+0x5 1+0x15'}
+      - {series: 'cortado_loss_unaccepted{cluster="well", job="cortado", instance="w"}', values: '0+0x20'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="CortadoPossibleLoss", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="CortadoPossibleLoss", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{cluster="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'cortado_losses_tolerated{cluster="bad", job="cortado", instance="b"}', values: '0+0x20'}
       - {series: 'cortado_losses_tolerated{cluster="well", job="cortado", instance="w"}', values: '0+0x10 1+0x10'}
     promql_expr_test:

@@ -52,6 +52,8 @@ pub struct Inputs {
     pub saved: UnboundedReceiver<u64>,
     /// Damaged records.
     pub damaged: UnboundedReceiver<(RecordRef, Bytes)>,
+    /// Whether the disk is full.
+    pub space: crate::storage::space::Space,
     /// Outputs of the workers' tasks.
     pub tasks: UnboundedReceiver<Done>,
     /// Outcomes of deliveries to webhooks.
@@ -178,6 +180,7 @@ impl Driver {
                 Some((record, head)) = inputs.damaged.recv() => {
                     next.push(Input::Damaged(record, head));
                 }
+                Some(is_full) = inputs.space.changed() => next.push(Input::DiskFull(is_full)),
                 Some(ping) = inputs.pings.recv() => {
                     // The requester may have given up.
                     let _ = ping.send(lock(&self.core).why_not_ready());

@@ -5,4 +5,5 @@ pub mod disk;
 mod original;
 pub mod scratch;
 pub mod scrub;
+pub mod space;
 pub mod state_writer;

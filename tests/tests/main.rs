@@ -7,6 +7,7 @@ mod cases;
 mod catalog;
 mod chaos;
 mod commands;
+mod copies;
 mod cuts;
 mod datasets;
 mod disk_faults;

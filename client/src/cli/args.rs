@@ -281,6 +281,17 @@ Examples:
         /// The node's name
         node: NodeId,
     },
+    /// Keep more copies of all data, and wait until they are made. Their number never falls
+    RaiseCopies {
+        /// Copies of each batch
+        #[arg(long, default_value_t = 3)]
+        replicas: u8,
+        /// Copies on disk before a batch is acknowledged
+        #[arg(long, default_value_t = 2)]
+        min_copies: u8,
+    },
+    /// Let streams answer again after lost disks may have taken acknowledged events along
+    AcceptLoss,
     /// Back up to a folder or to S3, and restore
     #[command(subcommand)]
     Backup(BackupCommand),

@@ -104,7 +104,7 @@ pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Re
 }
 
 /// Sends a request whose only answer is that it is accepted.
-async fn demand(cluster: &Cluster, request: &ClientRequest) -> Result<(), Error> {
+pub(super) async fn demand(cluster: &Cluster, request: &ClientRequest) -> Result<(), Error> {
     match cluster.request(request).await?.0 {
         ClientResponse::Accepted => Ok(()),
         other => Err(unexpected(&other)),
@@ -125,7 +125,7 @@ pub(super) async fn risk_of_forgetting(
     let is_dead =
         view.members.iter().all(|member| member.id != node || member.state == MemberState::Down);
     Ok((is_dead && lacking >= view.min_copies.into()).then(|| {
-        format!("{node} may have the last copy of acknowledged data. Without {node}, queries may leave that data out.")
+        format!("{node} may have the last copy of acknowledged data. Without {node}, streams answer nothing until `cortado accept-loss`.")
     }))
 }
 

@@ -15,7 +15,18 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Set up a cluster and its access", &["local", "init", "tokens", "revoke"]),
     (
         "Operate a cluster",
-        &["nodes", "ring", "log", "drain", "forget", "backup", "recover", "chaos"],
+        &[
+            "nodes",
+            "ring",
+            "log",
+            "drain",
+            "forget",
+            "raise-copies",
+            "accept-loss",
+            "backup",
+            "recover",
+            "chaos",
+        ],
     ),
     ("Tools", &["gen", "completions"]),
 ];

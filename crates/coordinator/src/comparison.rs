@@ -9,6 +9,8 @@
 //!
 //! The content that alone can be on W disks gets the verdict, and all members drop the others. Without such a content,
 //! the stream is *disputed*. A publisher or a schema set is used only once W disks have its entry.
+//!
+//! Every stream is disputed, too, while lost disks may have had the last copies of its events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -55,6 +57,8 @@ pub(super) struct Comparison {
     disputes: BTreeMap<(Edge, u64), Dispute>,
     /// How many of the job log's verdicts the coordinator's state reflects.
     pub(super) followed: usize,
+    /// Since when this coordinator has known of a loss that no admin has accepted.
+    lost_since: Option<Duration>,
 }
 
 /// One question to all reachable members.
@@ -98,7 +102,7 @@ impl Comparison {
             || self.round.as_ref().is_some_and(|round| round.is_awaited)
             || !self.suspects.is_empty()
             || self.disputes.values().any(|dispute| dispute.holds_up);
-        !waits || !compares(facts)
+        facts.possible_loss().is_none() && (!waits || !compares(facts))
     }
 
     /// Whether so few members answer that their copy of a batch may be one that was never acknowledged.
@@ -139,8 +143,13 @@ impl Comparison {
         self.late.remove(&peer);
     }
 
-    /// The first dispute that the members' copies do not decide.
+    /// A loss, or the first dispute that the members' copies do not decide.
     pub(super) fn undecided(&self, facts: &Facts, job: JobId) -> Option<Stall> {
+        if let Some(why) = facts.possible_loss() {
+            let lasted = facts.now.saturating_sub(self.lost_since.unwrap_or(facts.now));
+            let for_ms = lasted.as_millis() as u64;
+            return Some(Stall { cause: StallCause::Disputed, for_ms, why: why.to_owned() });
+        }
         let dispute = self.disputes.values().find(|dispute| dispute.is_undecided())?;
         let for_ms = facts.now.saturating_sub(dispute.since).as_millis() as u64;
         Some(Stall { cause: StallCause::Disputed, for_ms, why: dispute.describe(facts, job) })
@@ -148,7 +157,7 @@ impl Comparison {
 
     /// Whether there is such a dispute.
     pub(super) fn is_undecided(&self) -> bool {
-        self.disputes.values().any(Dispute::is_undecided)
+        self.lost_since.is_some() || self.disputes.values().any(Dispute::is_undecided)
     }
 
     /// The verdicts by which an operator ends those disputes.
@@ -201,6 +210,7 @@ impl Comparison {
         job: JobId,
         included: Option<&Cut>,
     ) {
+        self.lost_since = facts.possible_loss().map(|_| self.lost_since.unwrap_or(facts.now));
         if !compares(facts) {
             return;
         }

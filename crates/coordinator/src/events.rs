@@ -235,7 +235,7 @@ impl Reads {
             let few = held_by_few(facts, holders);
             // All owners are asked at most once. If fewer than W of them answer, the client asks
             // again later.
-            if !few.is_empty() && *turns < usize::from(facts.config.replicas) {
+            if !few.is_empty() && *turns < facts.replicas() {
                 *slots = SlotRound::complete(few, *turns, *edge, &there.coverage());
                 *turns += 1;
                 slots.ask(facts, out, *job);

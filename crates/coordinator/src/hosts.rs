@@ -18,7 +18,7 @@ fn choose(facts: &Facts, job: JobId, turns: &Turns) -> Hosts {
     let (placement, me) = (facts.placement(job), facts.config.node);
     let host = |shard| {
         let owners = placement.workers(shard).cycle().skip(turns.of(shard));
-        let owners = owners.take(facts.config.replicas.into());
+        let owners = owners.take(facts.replicas());
         (shard, owners.min_by_key(|owner| !facts.is_reached_by_all(*owner)).unwrap_or(me))
     };
     let shards = (0..facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config))).map(Slot);

@@ -167,6 +167,7 @@ impl Stream {
         scope: Scope,
     ) -> Result<(), ClientError> {
         if !matches!(scope.kind, Kind::Coverage(..)) {
+            facts.check_nothing_lost()?;
             self.pace.queried(facts.now);
         }
         if !self.queries.add(facts, origin, id, scope) {

@@ -32,13 +32,13 @@ impl Turns {
 
     /// The slots at which all owners have failed.
     pub(crate) fn exhausted(&self, facts: &Facts) -> SlotSet {
-        let owners = usize::from(facts.config.replicas);
+        let owners = facts.replicas();
         self.0.iter().filter(|(_, turn)| **turn >= owners).map(|(slot, _)| *slot).collect()
     }
 
     /// Whether one of these slots has just been at the last of its owners.
     pub(crate) fn have_come_round(&self, facts: &Facts, slots: SlotSet) -> bool {
         let mut turns = slots.iter().filter_map(|slot| self.0.get(&slot));
-        turns.any(|turn| turn.is_multiple_of(facts.config.replicas.into()))
+        turns.any(|turn| turn.is_multiple_of(facts.replicas()))
     }
 }

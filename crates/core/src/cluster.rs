@@ -4,6 +4,7 @@ pub(crate) mod absence;
 pub(crate) mod agreement;
 pub(crate) mod disk_status;
 pub(crate) mod link;
+pub(crate) mod losses;
 pub(crate) mod metadata_quorum;
 pub(crate) mod peers;
 pub(crate) mod placement;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use cortado_protocol::client::ClientError;
-use cortado_protocol::topology::Zone;
+use cortado_protocol::topology::{Copies, Zone};
 use cortado_protocol::version::Terms;
 use cortado_protocol::{LogId, NodeId};
 use cortado_stream::{Destinations, Webhook};
@@ -24,10 +24,12 @@ pub struct Config {
     pub log: LogId,
     /// Version and revision of the program, for people.
     pub program: String,
-    /// Copies aimed at (R).
+    /// The R that the operator wants. The member map says which one is in force.
     pub replicas: u8,
-    /// Copies needed before an acknowledgement (W).
+    /// The same of W.
     pub min_copies: u8,
+    /// The members with which the cluster has begun, if they were too few for these copies.
+    pub first_nodes: Option<u16>,
     /// The nodes that may fail together with this one.
     pub zone: Option<Zone>,
     /// Where PostgreSQL clients reach this node.
@@ -74,10 +76,22 @@ impl StreamLimits {
 }
 
 impl Config {
+    /// The copies that the operator wants.
+    #[must_use]
+    pub const fn wanted_copies(&self) -> Copies {
+        Copies { replicas: self.replicas, min_copies: self.min_copies }
+    }
+
+    /// The copies with which the cluster has begun. They hold until the member map names others.
+    #[must_use]
+    pub fn first_copies(&self) -> Copies {
+        self.wanted_copies().among(self.first_nodes.map_or(usize::MAX, usize::from))
+    }
+
     /// What this node tells its peers.
     #[must_use]
     pub fn terms(&self) -> Terms {
-        let Self { protocols, replicas, min_copies, .. } = *self;
+        let Copies { replicas, min_copies } = self.first_copies();
         Terms { program: self.program.clone(), replicas, min_copies }
     }
 }

@@ -152,7 +152,7 @@ impl Facts {
 
     /// The owners of a job's slots.
     pub fn placement(&self, job: JobId) -> Arc<Placement> {
-        let (replicas, live) = (self.config.replicas as usize, &self.members.live);
+        let (replicas, live) = (self.replicas(), &self.members.live);
         let mut placements = self.placements.borrow_mut();
         placements.of(placed_like(job), self.slots(job), replicas, live, &self.zones)
     }
@@ -171,11 +171,8 @@ impl Facts {
     /// Checks which members are away. Returns whether the set of members that are expected back
     /// soon changed.
     pub(crate) fn look_for_absent(&mut self) -> bool {
-        let patience = self.config.rereplicate_after;
-        let counted = self
-            .roster
-            .known()
-            .filter(|node| self.map.counts(*node, self.config.min_copies.into()));
+        let (patience, first) = (self.config.rereplicate_after, self.first_min_copies());
+        let counted = self.roster.known().filter(|node| self.map.counts(*node, first));
         self.absence.look(self.now, patience, &self.members, counted)
     }
 
@@ -187,7 +184,7 @@ impl Facts {
     /// The owners of a job's slots once the members are back that are away for a short time; `None` if there
     /// are none.
     pub(crate) fn lasting_placement(&self, job: JobId) -> Option<Arc<Placement>> {
-        let replicas = self.config.replicas.into();
+        let replicas = self.replicas();
         self.absence.placement(placed_like(job), self.slots(job), replicas, &self.zones)
     }
 
@@ -200,7 +197,7 @@ impl Facts {
         if self.half_reached.is_empty() {
             return ring::first_owner(key, live).unwrap_or(self.config.node);
         }
-        let placement = Placement::new(job, 0, self.config.replicas.into(), live, &self.zones);
+        let placement = Placement::new(job, 0, self.replicas(), live, &self.zones);
         let owners = || placement.owners(META_SLOT);
         let reached = owners().find(|node| self.is_reached_by_all(*node));
         reached.or_else(|| owners().next()).unwrap_or(self.config.node)

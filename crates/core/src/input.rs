@@ -90,6 +90,8 @@ pub enum Input {
     Damaged(RecordRef, Bytes),
     /// This append was refused: the disk is at its reserve.
     AppendRefused(u64),
+    /// The disk has come to its reserve, or has room again.
+    DiskFull(bool),
     /// A member has shown these certificates (hashes of them).
     Certified(NodeId, Vec<u64>),
     /// A file is on disk as it was with this ticket, or newer.

@@ -262,6 +262,7 @@ impl Core {
                     self.on_own_loss();
                 }
             }
+            Input::DiskFull(is_full) => self.on_disk_full(is_full),
             Input::Purged(ticket) => self.on_purged(ticket),
             Input::AppendRefused(ticket) => self.on_append_refused(ticket),
             Input::Certified(node, certificates) => {
@@ -296,6 +297,7 @@ impl Core {
             ClientRequest::Cluster => self.show_cluster(ticket),
             ClientRequest::Ring => self.out.reply(ticket, ClientResponse::Ring(self.ring_view())),
             ClientRequest::Forget(node) => self.forget_member(ticket, node),
+            ClientRequest::Copies(request) => self.on_copies_request(ticket, request),
             ClientRequest::Access(request) => self.on_access_request(ticket, request),
             ClientRequest::Catalog(request) => {
                 self.on_catalog_request(ticket, asked.caller, request)

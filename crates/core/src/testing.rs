@@ -52,6 +52,7 @@ pub fn config(name: &str, boot: u64) -> Config {
         log: LogId(1),
         replicas: 3,
         min_copies: 2,
+        first_nodes: None,
         slots: 4,
         expected_nodes: 3,
         max_running_jobs: 4,

@@ -25,6 +25,14 @@ impl LogReader {
         Self { storage, log_id }
     }
 
+    /// Bytes that are free on the log's disk.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn free_bytes(&self) -> io::Result<u64> {
+        self.storage.free_bytes()
+    }
+
     /// Numbers of the segments on disk, oldest first.
     ///
     /// # Errors

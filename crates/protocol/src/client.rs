@@ -143,6 +143,8 @@ pub enum ClientRequest {
     /// Begins a session of SQL at the node. After [`ClientResponse::Accepted`], the stream carries its statements.
     #[doc(hidden)]
     Session,
+    /// Raises the copies, or accepts that some are lost. Answered by [`ClientResponse::Accepted`].
+    Copies(crate::topology::CopiesRequest),
 }
 
 impl ClientRequest {
@@ -186,6 +188,7 @@ impl ClientRequest {
             | Self::Log { .. }
             | Self::Chaos(_)
             | Self::Forget(_)
+            | Self::Copies(_)
             | Self::Keep(_)
             | Self::Catalog(_)
             | Self::Blocks(_)

@@ -15,6 +15,15 @@ pub struct DiskMark {
     pub count: u64,
 }
 
+/// How often lost disks may have taken the last copies of acknowledged data along. Members keep the greater of two counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LossCount {
+    /// The losses that members have noticed.
+    pub noticed: u64,
+    /// Those of them that an admin has accepted.
+    pub accepted: u64,
+}
+
 /// What a node says about its disk and its map, before any other message and after each change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskStatus {
@@ -28,6 +37,12 @@ pub struct DiskStatus {
     pub pg_addr: Option<SocketAddr>,
     /// Its map, unless it has sent that one before.
     pub map: Option<Box<MemberMap>>,
+    /// Whether it is recovering because its disk is known to lack what it once had.
+    pub has_lost: bool,
+    /// The losses of the whole cluster, as far as it has heard.
+    pub losses: LossCount,
+    /// Whether its disk is at its reserve.
+    pub is_full: bool,
 }
 
 /// The steps of a refill. All members end the first one before any begins the second.

@@ -174,7 +174,11 @@ impl ClientRequest {
                 Right::Change
             }
             Self::Entries(_) | Self::Restore(..) => Right::Operate,
-            Self::Drain(_) | Self::Forget(_) | Self::Chaos(_) | Self::Access(_) => Right::Operate,
+            Self::Drain(_)
+            | Self::Forget(_)
+            | Self::Copies(_)
+            | Self::Chaos(_)
+            | Self::Access(_) => Right::Operate,
             Self::Catalog(CatalogRequest::Hold(_) | CatalogRequest::Read { .. }) => Right::Any,
             Self::Catalog(
                 CatalogRequest::Abort(_)

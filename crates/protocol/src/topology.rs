@@ -3,6 +3,11 @@
 //! Copies are enough if they are in W *failure domains*: zones if there are more than W, and otherwise members.
 //! Acknowledgements, handoff, drains and refills use that test. A reader uses its reverse: the silent members must not
 //! be enough.
+//!
+//! A topology names R and W once they have risen. Until then the cluster's *first* ones hold, which every node has from
+//! its configuration.
+
+mod encoding;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -55,6 +60,54 @@ pub fn in_turns<'z, T>(items: Vec<T>, zone_of: impl Fn(&T) -> Option<&'z Zone>) 
     all.into_iter().map(|(_, item)| item).collect()
 }
 
+/// How many copies a cluster keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Copies {
+    /// Copies aimed at (R).
+    pub replicas: u8,
+    /// Copies needed before an acknowledgement (W).
+    pub min_copies: u8,
+}
+
+impl Default for Copies {
+    fn default() -> Self {
+        Self { replicas: 3, min_copies: 2 }
+    }
+}
+
+impl Copies {
+    /// As many of these as so many members can hold.
+    #[must_use]
+    pub fn among(self, members: usize) -> Self {
+        let replicas = self.replicas.clamp(1, u8::try_from(members).unwrap_or(u8::MAX).max(1));
+        Self { replicas, min_copies: self.min_copies.clamp(1, replicas) }
+    }
+
+    /// These copies, with no fewer of either kind than the `other` ones.
+    #[must_use]
+    pub fn at_least(self, other: Self) -> Self {
+        Self {
+            replicas: self.replicas.max(other.replicas),
+            min_copies: self.min_copies.max(other.min_copies),
+        }
+    }
+}
+
+impl fmt::Display for Copies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.min_copies, self.replicas)
+    }
+}
+
+/// An operator's decision about copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CopiesRequest {
+    /// Raises R and W to these. It is accepted once all stored data has that many copies.
+    Raise(Copies),
+    /// Lets the streams answer again, without the events that lost disks may have taken along.
+    AcceptLoss,
+}
+
 /// Copies in one failure domain count as one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Domain<'t> {
@@ -69,9 +122,18 @@ pub struct Topology {
     pub out: BTreeSet<NodeId>,
     /// The zones of all other members, or none.
     pub zones: Zones,
+    /// R and W, unless they are the cluster's first ones. The map encodes them.
+    #[serde(skip)]
+    pub copies: Option<Copies>,
 }
 
 impl Topology {
+    /// Its W, in a cluster that has begun with the `first` one.
+    #[must_use]
+    pub fn min_copies(&self, first: usize) -> usize {
+        self.copies.map_or(first, |copies| copies.min_copies.into())
+    }
+
     /// Whether W copies have to be in W zones. That takes more than W zones, so that one may fail.
     #[must_use]
     pub fn demands_zones(&self, min_copies: usize) -> bool {
@@ -114,7 +176,9 @@ impl Topology {
 }
 
 /// The topology that the catalog has decided. During a change, writers and readers obey both the old and the new one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+///
+/// Its methods take the cluster's `first` W, for topologies that name none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MemberMap {
     /// A later map has a greater one.
     pub epoch: u64,
@@ -152,23 +216,42 @@ impl MemberMap {
         self.topologies().flat_map(|topology| topology.zones.clone()).collect()
     }
 
+    /// The copies to which the map rises, while it does.
+    #[must_use]
+    pub fn rising(&self) -> Option<Copies> {
+        self.next.as_ref()?.copies.filter(|next| Some(*next) != self.current.copies)
+    }
+
     /// Whether the copies of a member count. Only such a member takes roles.
     #[must_use]
-    pub fn counts(&self, node: NodeId, min_copies: usize) -> bool {
-        self.topologies().all(|topology| topology.domain_of(min_copies)(node).is_some())
+    pub fn counts(&self, node: NodeId, first: usize) -> bool {
+        self.topologies().all(|of| of.domain_of(of.min_copies(first))(node).is_some())
     }
 
     /// The slots that have enough copies.
     #[must_use]
-    pub fn safe_slots(&self, copies: &[(NodeId, SlotSet)], min_copies: usize) -> SlotSet {
+    pub fn safe_slots(&self, copies: &[(NodeId, SlotSet)], first: usize) -> SlotSet {
         self.topologies()
-            .fold(SlotSet::ALL, |safe, topology| safe.and(topology.safe_slots(copies, min_copies)))
+            .fold(SlotSet::ALL, |safe, of| safe.and(of.safe_slots(copies, of.min_copies(first))))
     }
 
     /// Whether copies at these nodes are enough.
-    pub fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>, min_copies: usize) -> bool {
+    pub fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>, first: usize) -> bool {
+        self.suffice_among(usize::MAX, nodes, first)
+    }
+
+    /// The same in a cluster of so many members, which may be fewer than W.
+    pub fn suffice_among(
+        &self,
+        members: usize,
+        nodes: impl IntoIterator<Item = NodeId>,
+        first: usize,
+    ) -> bool {
         let nodes = Vec::from_iter(nodes);
-        self.topologies().all(|topology| topology.domains(&nodes, min_copies) >= min_copies)
+        self.topologies().all(|topology| {
+            let needed = topology.min_copies(first).min(members.max(1));
+            topology.domains(&nodes, needed) >= needed
+        })
     }
 }
 
@@ -185,6 +268,20 @@ pub struct Tolerance {
     pub zones: Zones,
     /// The members that the node can't reach. Gossip does not list those that were stopped.
     pub away: Vec<NodeId>,
+    /// The copies that all stored data has.
+    pub copies: Copies,
+    /// The copies to which these are rising, or will rise once all members work.
+    pub rises_to: Option<Copies>,
+    /// Whether the cluster has the members to survive the loss of a disk, and will go on with too few copies for that.
+    pub lacks_copies: bool,
+    /// The members that count for no quorum until they are refilled.
+    pub recovering: Vec<NodeId>,
+    /// The members whose disks are at their reserve.
+    pub full: Vec<NodeId>,
+    /// Whether some new data finds too few disks with room.
+    pub lacks_room: bool,
+    /// Whether lost disks may have had the last copies of some events, and no admin has accepted that.
+    pub may_have_lost: bool,
 }
 
 impl Tolerance {
@@ -222,7 +319,7 @@ mod tests {
     fn topology(zoned: &str, out: &str) -> Topology {
         let zones =
             nodes(zoned).into_iter().map(|node| (node, Zone(node.as_str()[..1].to_owned())));
-        Topology { out: nodes(out).into_iter().collect(), zones: zones.collect() }
+        Topology { out: nodes(out).into_iter().collect(), zones: zones.collect(), copies: None }
     }
 
     #[test]
@@ -244,6 +341,17 @@ mod tests {
             assert_eq!(map.safe_slots(&copies, 2).len(), if are_enough { 2 } else { 0 }, "{map:?}");
             assert_eq!(map.suffice(holders, 2), are_enough, "{map:?}");
         }
+    }
+
+    #[test]
+    fn while_copies_rise_a_writer_needs_the_new_number() {
+        let next = Topology { copies: Some(Copies::default()), ..Topology::default() };
+        let mut map = MemberMap::default();
+        assert!(map.suffice(nodes("a1"), 1));
+        map.next = Some(next);
+        assert_eq!(map.rising(), Some(Copies::default()));
+        assert!(!map.suffice(nodes("a1"), 1) && map.suffice(nodes("a1 b1"), 1));
+        assert!(map.safe_slots(&[(nodes("a1")[0], SlotSet::ALL)], 1).is_empty());
     }
 
     #[test]

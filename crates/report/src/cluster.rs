@@ -53,6 +53,12 @@ pub struct Tolerance {
     pub out: Vec<String>,
     /// Members that go out once their data has been copied.
     pub leaving: Vec<String>,
+    /// Members that count for no quorum until they are refilled.
+    pub refilling: Vec<String>,
+    /// Members whose disks are full.
+    pub full: Vec<String>,
+    /// Whether lost disks may have had the last copies of some events. Streams then answer nothing until an admin accepts that.
+    pub may_have_lost: bool,
     /// All that in a sentence.
     pub summary: String,
 }
@@ -62,6 +68,9 @@ impl Tolerance {
         let (out, leaving) =
             (names(&tolerance.map.out()), names(&Vec::from_iter(tolerance.map.leaving())));
         let mut summary = match tolerance.losses {
+            0 if tolerance.lacks_room => {
+                "has no room for new data, and cannot lose another node".to_owned()
+            }
             0 => "cannot lose another node".to_owned(),
             1 => "can lose 1 more node".to_owned(),
             losses => format!("can lose {losses} more nodes at once"),
@@ -78,7 +87,10 @@ impl Tolerance {
         let unzoned = members.iter().filter(lacks_zone).map(|member| member.id.clone()).collect();
         let mut stopped = names(&tolerance.away);
         stopped.retain(|id| !out.contains(id) && members.iter().all(|member| member.id != *id));
+        let (refilling, full) = (names(&tolerance.recovering), names(&tolerance.full));
         for (what, nodes) in [
+            ("disk full", &full),
+            ("being refilled", &refilling),
             ("without a zone", &unzoned),
             ("stopped", &stopped),
             ("going out", &leaving),
@@ -88,7 +100,19 @@ impl Tolerance {
                 summary += &format!("; {what}: {}", nodes.join(", "));
             }
         }
+        if let Some(rising) = tolerance.rises_to {
+            summary += &format!("; its copies are rising from {} to {rising}", tolerance.copies);
+        }
+        if tolerance.lacks_copies {
+            summary += "; the loss of one disk may lose data until `cortado raise-copies`";
+        }
+        if tolerance.may_have_lost {
+            summary += "; it may have lost acknowledged events, so streams answer nothing until `cortado accept-loss`";
+        }
         Self {
+            refilling,
+            full,
+            may_have_lost: tolerance.may_have_lost,
             losses: tolerance.losses,
             survives_zone: tolerance.survives_zone,
             out,
@@ -158,9 +182,9 @@ pub struct Member {
 pub struct Terms {
     /// Version and revision of its program.
     pub version: String,
-    /// Copies that it aims at.
+    /// Copies at which the cluster has first aimed, by its configuration.
     pub replicas: u8,
-    /// Copies that it needs before an acknowledgement.
+    /// Copies that an acknowledgement has first needed.
     pub min_copies: u8,
 }
 

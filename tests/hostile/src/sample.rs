@@ -37,7 +37,7 @@ use cortado_protocol::stream::{
     Content, Cursor, Floors, Holding, Place, Publisher, PublisherStatus, Refusal, SchemaFile, Seal,
     StreamRequest, StreamResponse, StreamStatus, WebhookStatus,
 };
-use cortado_protocol::topology::{MemberMap, Topology};
+use cortado_protocol::topology::{Copies, CopiesRequest, MemberMap, Topology};
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{
     Coverage, Edge, EntryKey, JobId, LogId, META_SLOT, NodeId, Rules, Slot, SlotSet, content_hash,
@@ -431,6 +431,9 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             zone: member_map().zones().into_values().next(),
             pg_addr: Some(([10, 1, 2, 3], 5432).into()),
             map: Some(member_map().into()),
+            has_lost: true,
+            losses: cortado_protocol::refill::LossCount { noticed: 1, accepted: 1 },
+            is_full: true,
         })),
         empty(PeerMessage::Refill(RefillRequest {
             round: 2,
@@ -592,6 +595,8 @@ pub fn requests() -> Vec<ClientRequest> {
         ClientRequest::Ring,
         ClientRequest::Drain(node("b")),
         ClientRequest::Forget(node("b")),
+        ClientRequest::Copies(CopiesRequest::Raise(Copies::default())),
+        ClientRequest::Copies(CopiesRequest::AcceptLoss),
         ClientRequest::Delete(job),
         ClientRequest::Chaos(Order::Heal),
         ClientRequest::Log { boot: 3, after: 9, wait_ms: 100 },
@@ -765,6 +770,6 @@ pub fn replies() -> Vec<BatchReply> {
 
 fn member_map() -> MemberMap {
     let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
-    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones, copies: None };
     MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 use std::time::Duration;
 
-use cortado_core::Config;
 use cortado_engine::Durability;
 use cortado_membership::ring;
 use cortado_protocol::topology::in_turns;
@@ -132,13 +131,11 @@ impl World {
         let live: Vec<_> = self
             .nodes
             .iter()
-            .filter(|node| {
-                node.process.is_some() && self.map.counts(node.id, self.config.min_copies.into())
-            })
+            .filter(|node| node.process.is_some() && self.map.counts(node.id, self.min_copies()))
             .map(|node| node.id)
             .collect();
         // So may a change of zones stay unfinished. Copies are placed by the zones to which it leads.
-        let (copies, zones) = (usize::from(self.config.replicas), self.map.zones());
+        let (copies, zones) = (usize::from(self.proved_copies().replicas), self.map.zones());
         let done =
             self.clients.iter().filter(|client| client.is_done()).map(|client| (client.job(), 0));
         for (job, batches) in done.chain(self.stored()) {
@@ -198,7 +195,8 @@ impl World {
     }
 
     pub(crate) fn compare(self) -> Result<Outcome, String> {
-        let Config { replicas, min_copies, .. } = self.config;
+        let cortado_protocol::topology::Copies { replicas, min_copies } =
+            self.config.first_copies();
         let mut views = Checked::default();
         for (number, client) in self.clients.iter().enumerate() {
             let compared = match client {

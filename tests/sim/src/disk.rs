@@ -252,7 +252,7 @@ impl World {
         if key.job.is_written() {
             self.freed_block(node, key);
         } else if self.copies.is_acknowledged(&key)
-            && self.copies.homes_ever(key) < self.config.min_copies.into()
+            && self.copies.homes_ever(key) < self.min_copies()
         {
             self.violation.get_or_insert(format!(
                 "{} freed {key:?}, which too few others have had",
@@ -268,7 +268,7 @@ impl World {
         for (job, batches) in done {
             for key in (0..batches).map(|number| EntryKey { job, edge: Edge::table(0), number }) {
                 let copies = self.copies.homes_ever(key);
-                if copies < self.config.min_copies.into() {
+                if copies < self.min_copies() {
                     self.violation
                         .get_or_insert(format!("a load is done, and {copies} disks have {key:?}"));
                 }
@@ -333,7 +333,7 @@ impl World {
     /// Whether a copy may be lost now without breaking more than is promised: everything that was
     /// acknowledged is on as many disks as an acknowledgement needs.
     fn may_lose_a_copy(&self) -> bool {
-        let needed = usize::from(self.config.min_copies);
+        let needed = self.min_copies();
         let mut acknowledged = self.copies.held.keys().chain(self.copies.lost.keys());
         needed > 1
             && self.copies.tombstones.values().all(|disks| disks.len() >= needed)
@@ -346,7 +346,7 @@ impl World {
 
     /// Whether this node's disk may be lost now without breaking more than is promised.
     pub(crate) fn may_lose_the_disk_of(&self, node: usize) -> bool {
-        let needed = usize::from(self.config.min_copies);
+        let needed = self.min_copies();
         self.may_lose_a_copy()
             && self.copies.may_lose_unacknowledged(node, needed)
             && (self.scenario.sessions == 0 && !self.scenario.grants
@@ -394,7 +394,7 @@ impl World {
     /// By its index that copy counts, so a good copy elsewhere may be dropped for it: together that
     /// would be more losses than are promised to be survived.
     fn is_damaged_elsewhere(&self, node: usize, record: RecordRef) -> bool {
-        let needed = usize::from(self.config.min_copies);
+        let needed = self.min_copies();
         let records = |nodes: &BTreeMap<usize, BTreeMap<RecordRef, SlotSet>>| {
             nodes.get(&node).and_then(|records| records.get(&record)).copied()
         };
@@ -415,7 +415,7 @@ impl World {
     /// All of them are excused when the job's time is over and the node, which was paused, does not know
     /// it yet: its answer might as well have been on its way.
     fn false_acknowledgement(&self, node: usize, key: EntryKey) -> Option<String> {
-        let needed = usize::from(self.config.min_copies);
+        let needed = self.min_copies();
         let copies = self.copies.count(key, |_, _| true);
         let core = self.nodes[node].process.as_ref().map(|process| &process.core);
         if self.copies.gone_at.contains_key(&key.job)

@@ -249,9 +249,8 @@ impl World {
     }
 
     fn fill_disk(&mut self, node: usize) {
-        let storage = &self.nodes[node].storage;
         let left = self.rng.random_range(0..16 << 10);
-        storage.set_capacity(Some(storage.used_bytes() + left));
+        self.set_capacity(node, Some(self.nodes[node].storage.used_bytes() + left));
         let delay = self.delay(100_000, 10_000_000);
         self.plan(delay, Event::SpaceBack(node));
     }

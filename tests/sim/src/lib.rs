@@ -34,6 +34,7 @@ mod meter;
 mod net;
 mod node;
 mod opening;
+mod operator;
 mod outage;
 mod outcome;
 mod parts;

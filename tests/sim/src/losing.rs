@@ -39,6 +39,7 @@ impl World {
                 self.nodes[node].put_back(copy, is_declared);
                 self.lost_disks += 1;
             }
+            Step::Grow(members) => self.grow(members),
             Step::SlowFetches(time) => self.slow_fetches_until = self.now + time,
             Step::AwaitRefill => {
                 self.check_tombstones();

@@ -59,6 +59,8 @@ pub enum Step {
     AwaitClients,
     /// Starts the lost nodes, and heals the cut.
     EndOutage,
+    /// Adds nodes until there are so many.
+    Grow(usize),
 }
 
 impl Loss {
@@ -104,6 +106,17 @@ impl Loss {
         steps.extend([BeginClient(2), wait(5, 10), Start(holder)]);
         steps
     }
+}
+
+/// One node becomes three while clients write. Once the nodes say that they can take a loss, one loses its disk.
+pub(crate) fn after_growth(rng: &mut StdRng) -> Vec<Step> {
+    use Step::*;
+    let loser = rng.random_range(0..3);
+    let mut wait = |most_ms| Wait(Duration::from_millis(rng.random_range(0..most_ms)));
+    let mut steps = vec![AwaitRefill, BeginClients, wait(8_000), Grow(3), wait(1_000)];
+    steps.extend([BeginClient(1), AwaitTolerance, Wipe(loser), wait(3_000), Start(loser)]);
+    steps.push(BeginClient(2));
+    steps
 }
 
 /// The time that these steps wait.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cortado_core::Core;
+use cortado_protocol::topology::Copies;
 use cortado_protocol::{EntryKey, SlotSet};
 
 use crate::copies::all_slots;
@@ -15,11 +16,26 @@ impl World {
         inner.filter_map(|node| Some(&node.process.as_ref()?.core))
     }
 
+    /// The copies that all acknowledged batches have.
+    pub(crate) fn proved_copies(&self) -> Copies {
+        self.map.current.copies.unwrap_or_else(|| self.config.first_copies())
+    }
+
+    /// Their W.
+    pub(crate) fn min_copies(&self) -> usize {
+        self.proved_copies().min_copies.into()
+    }
+
     /// Checks all acknowledged batches if a node is the first to obey a map.
     pub(crate) fn watch_map(&mut self, node: usize) {
         let map = self.nodes[node].process.as_ref().map(|process| process.core.member_map());
         if let Some(map) = map.filter(|map| map.epoch > self.map.epoch) {
-            self.map = map.clone();
+            let (before, map) = (self.proved_copies(), map.clone());
+            self.map = map;
+            if self.proved_copies().at_least(before) != self.proved_copies() {
+                self.violation =
+                    Some(format!("the copies have fallen from {before}: {:?}", self.map));
+            }
             self.copies.promised.clone().into_iter().for_each(|key| self.check_spread(key));
         }
     }
@@ -38,7 +54,7 @@ impl World {
         {
             return;
         }
-        let (topology, needed) = (&self.map.current, usize::from(self.config.min_copies));
+        let (topology, needed) = (&self.map.current, self.min_copies());
         let domains =
             if topology.demands_zones(needed) { self.scenario.zones } else { self.nodes.len() };
         let held = self.copies.held.get(&key).into_iter().flatten();

@@ -181,6 +181,9 @@ impl SimNode {
             self.catalog.begin(file, 0, 0, &bytes);
             self.catalog.finish(file, 0);
         }
+        if recovery.report.has_lost_records() {
+            core.has_lost_records();
+        }
         if std::mem::take(&mut self.is_restored) || recovery.report.has_lost_records() {
             let (file, bytes) = core.has_lost_data();
             self.files.insert(file, (0, bytes));

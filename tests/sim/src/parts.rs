@@ -33,14 +33,14 @@ impl World {
             let lost = lost.filter(|copy| copy.with_disk).count();
             self.expect_copies(key, self.copies.homes_ever(key) - lost, "a refill ended");
             let mut journal = self.journal.borrow_mut();
-            if lost >= self.config.min_copies.into() && !journal.ever_listed.contains(&key.job) {
+            if lost >= self.min_copies() && !journal.ever_listed.contains(&key.job) {
                 journal.rehoused.insert(key.job);
             }
         }
     }
 
     fn expect_copies(&mut self, key: EntryKey, copies: usize, event: &str) {
-        if copies < self.config.min_copies.into() && self.copies.promised.remove(&key) {
+        if copies < self.min_copies() && self.copies.promised.remove(&key) {
             let how = format!("{event}, and block {} had {copies} copies", key.number);
             self.journal.borrow_mut().give_up(self.now, key.job, how);
         }

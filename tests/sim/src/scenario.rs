@@ -270,6 +270,11 @@ impl Scenario {
     }
 
     pub(crate) fn has_joins(&self) -> bool {
-        self.faults.iter().any(|(_, fault)| *fault == Fault::Join)
+        self.grows() || self.faults.iter().any(|(_, fault)| *fault == Fault::Join)
+    }
+
+    /// Whether the cluster begins with too few nodes for its copies, and gets more.
+    pub(crate) fn grows(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Grow(_)))
     }
 }

@@ -142,7 +142,7 @@ impl World {
     #[must_use]
     pub fn new(seed: u64, scenario: Scenario) -> Self {
         let mut rng = StdRng::seed_from_u64(seed);
-        let copies = scenario.nodes.min(3) as u8;
+        let copies = if scenario.grows() { 3 } else { scenario.nodes.min(3) as u8 };
         let config = Config {
             node: "node-1".parse().expect("a valid node name"),
             cluster: "sim".to_owned(),
@@ -150,6 +150,7 @@ impl World {
             log: LogId::default(),
             replicas: copies,
             min_copies: copies.min(2),
+            first_nodes: scenario.grows().then_some(scenario.nodes as u16),
             slots: SLOTS,
             expected_nodes: scenario.nodes as u16,
             max_running_jobs: 4,
@@ -380,7 +381,7 @@ impl World {
                 self.paused.remove(&node);
             }
             Event::CrashAgain { node, left } => self.crash_again(node, left),
-            Event::SpaceBack(node) => self.nodes[node].storage.set_capacity(None),
+            Event::SpaceBack(node) => self.set_capacity(node, None),
             Event::ClockBack(node) => self.nodes[node].clock_ms = 0,
             Event::DrainLimit { node, boot } if self.runs(node, boot) => self.leave(node),
             Event::Tick { node, boot } if self.runs(node, boot) => {
@@ -523,6 +524,7 @@ impl World {
             self.carry_out(node, effect);
         }
         self.watch_map(node);
+        self.watch_losses(node);
         self.plan_tick(node, false);
     }
 
@@ -604,6 +606,7 @@ impl World {
                 self.plan_at(done.max(earliest), Event::Task { node, boot, id, output });
             }
             Effect::Reply(ticket, response, tail) => {
+                let response = crate::operator::retried(response);
                 if let Some((&client, _)) = self.asked.iter().find(|(_, last)| **last == ticket) {
                     let delay = self.delay(100, 2_000);
                     self.plan(delay, Event::Answer { client, ticket, response, tail });

@@ -413,6 +413,12 @@ fn tables_are_whole_or_unavailable_after_each_kind_of_loss() {
 }
 
 #[test]
+fn a_cluster_that_has_grown_from_one_node_survives_the_loss_of_a_disk() {
+    let lost = |seed| run(seed, Scenario::growing(seed)).lost_disks;
+    assert!((0..8).map(lost).sum::<usize>() >= 6);
+}
+
+#[test]
 fn a_refilled_record_survives_a_restart_and_the_loss_of_the_other_copy() {
     run(128_099_767, without_writers(128_099_767));
 }

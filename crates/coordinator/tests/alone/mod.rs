@@ -51,6 +51,7 @@ impl Node {
             log: LogId(1),
             replicas: 1,
             min_copies: 1,
+            first_nodes: None,
             slots: 4,
             expected_nodes: 1,
             max_running_jobs: 4,

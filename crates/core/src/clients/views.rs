@@ -31,7 +31,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
             member.reason = Some(format!("does not fit, and takes no roles: {why}"));
         }
         if member.state == MemberState::Alive && facts.roster.is_new(member.id) {
-            let needed = config.min_copies;
+            let needed = facts.min_copies();
             member.reason =
                 Some(format!("new, takes no roles until {needed} older members know it"));
         }
@@ -50,6 +50,11 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         {
             (member.state, member.reason) = (MemberState::Ill, Some(lag.to_string()));
         }
+        if member.state == MemberState::Alive && facts.peers.full.contains(&member.id) {
+            member
+                .reason
+                .get_or_insert_with(|| "its disk is full, and takes no new data".to_owned());
+        }
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
     let is_forming = facts.recovering().next().is_some() && !facts.has_begun() && away.is_empty();
@@ -59,8 +64,8 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
     ClusterView {
         cluster: config.cluster.clone(),
         answered_by: config.node,
-        replicas: config.replicas,
-        min_copies: config.min_copies,
+        replicas: facts.proved_copies().replicas,
+        min_copies: facts.proved_copies().min_copies,
         slots: config.slots,
         expected_nodes: facts.expected_members() as u16,
         formed: facts.roster.size() >= facts.expected_members() && !is_forming,

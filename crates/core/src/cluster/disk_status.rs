@@ -131,6 +131,9 @@ impl DiskStatuses {
             zone: facts.config.zone.clone(),
             pg_addr: facts.config.pg_addr,
             map: lacks_map.then(|| facts.map.clone().into()),
+            has_lost: facts.peers.losses.has(facts.config.node),
+            losses: facts.peers.losses.count(),
+            is_full: facts.peers.full.contains(&facts.config.node),
         })
     }
 

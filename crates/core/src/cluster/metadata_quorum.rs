@@ -74,7 +74,11 @@ impl Keeping {
     pub(crate) fn on_kept(&mut self, facts: &Facts, out: &mut Outbox, from: NodeId, number: u64) {
         let Some(kept) = self.facts.get_mut(&number) else { return };
         kept.on_disk.insert(from, facts.peers.log_of(from));
-        if facts.map.suffice(kept.holders(facts), wanted(facts)) {
+        if facts.map.suffice_among(
+            facts.roster.size(),
+            kept.holders(facts),
+            facts.first_min_copies(),
+        ) {
             self.answer(out, number, &ClientResponse::Accepted);
         }
     }
@@ -108,7 +112,7 @@ impl Keeping {
 
 /// Number of members that must have a fact on disk; all of them, if fewer are left.
 fn wanted(facts: &Facts) -> usize {
-    facts.roster.size().min(usize::from(facts.config.min_copies)).max(1)
+    facts.roster.size().min(facts.min_copies()).max(1)
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use cortado_protocol::topology::Zone;
 use cortado_protocol::{LogId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
+use super::losses::Losses;
+
 /// How a hello differs from the peer's last one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IdentityChange {
@@ -26,7 +28,7 @@ pub(crate) enum IdentityChange {
     OtherLog,
 }
 
-/// The content of the file for the next process of this node.
+/// The content of the file for the next process of this node. [`Losses`] follow it, if there are any.
 #[derive(Serialize, Deserialize)]
 struct PeersFile {
     logs: BTreeMap<NodeId, LogId>,
@@ -58,19 +60,41 @@ pub(crate) struct Peers {
     is_changed: bool,
     /// Where PostgreSQL clients reach each peer, by its last disk status.
     pub(crate) pg_addrs: BTreeMap<NodeId, Option<SocketAddr>>,
+    /// The members whose disks are at their reserve, this node among them.
+    pub(crate) full: BTreeSet<NodeId>,
+    /// Only [`Self::change_losses`] changes them.
+    pub(crate) losses: Losses,
 }
 
 impl Peers {
     /// Reads the file of an earlier process.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        let PeersFile { logs, lost, is_unproved } = frame::from_postcard(bytes)?;
-        Ok(Self { logs, lost, is_unproved, ..Self::default() })
+        let (PeersFile { logs, lost, is_unproved }, losses) = frame::with_optional_tail(bytes)?;
+        Ok(Self { logs, lost, is_unproved, losses, ..Self::default() })
     }
 
     /// The file for the next process.
     pub(crate) fn encode(&self) -> Bytes {
         let (logs, lost) = (self.logs.clone(), self.lost.clone());
-        frame::to_postcard(&PeersFile { logs, lost, is_unproved: self.is_unproved })
+        let file = PeersFile { logs, lost, is_unproved: self.is_unproved };
+        frame::to_postcard_with_tail(&file, &self.losses)
+    }
+
+    /// Changes the losses; returns whether they are others now.
+    pub(crate) fn change_losses(&mut self, change: impl FnOnce(&mut Losses)) -> bool {
+        let before = self.losses.clone();
+        change(&mut self.losses);
+        self.is_changed |= self.losses != before;
+        self.losses != before
+    }
+
+    /// A member's disk is full, or has room.
+    pub(crate) fn set_full(&mut self, member: NodeId, is_full: bool) {
+        if is_full {
+            self.full.insert(member);
+        } else {
+            self.full.remove(&member);
+        }
     }
 
     /// Whether the file has to be written again. Returns true once for each change.

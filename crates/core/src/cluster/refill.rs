@@ -75,12 +75,11 @@ impl Round {
 fn is_newcomer(facts: &Facts, answered: &BTreeSet<NodeId>) -> bool {
     let me = facts.config.node;
     let counts = |node| node == me || answered.contains(&node) && facts.vouches(node);
-    let others = facts.silent_domains(&facts.map, counts);
     // The roster of a node that has not met its cluster proves nothing.
     (facts.catalog.is_in_force() || facts.has_heard_all())
         && facts.peers.is_blank(me)
         && facts.roster.has_joined_with(me, facts.config.boot)
-        && others < facts.config.min_copies.into()
+        && facts.spare_domains(&facts.map, counts).is_some()
 }
 
 /// The last request of a member.

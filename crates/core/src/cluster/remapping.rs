@@ -1,4 +1,4 @@
-//! Remapping: members go out, return and get zones, each in one change of the [`MemberMap`]. The router calls it.
+//! Remapping: members go out, return and get zones, and the copies rise, each in one change of the [`MemberMap`]. The router calls it.
 //!
 //! ```text
 //! catalog's leader                    each member
@@ -27,6 +27,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::topology::MemberMap;
 
+pub(crate) use self::planning::{RISE_AT, due_copies, raised};
 use crate::facts::Facts;
 use crate::outbox::Outbox;
 

@@ -143,8 +143,8 @@ impl Roster {
     }
 
     /// Settles the new members that enough others have on disk; returns whether there are any.
-    pub(crate) fn settle(&mut self, me: NodeId, map: &MemberMap, min_copies: u8) -> bool {
-        let needed = usize::from(min_copies);
+    pub(crate) fn settle(&mut self, me: NodeId, map: &MemberMap, first_min_copies: usize) -> bool {
+        let needed = map.current.min_copies(first_min_copies);
         let may_vouch = |node: NodeId| self.is_known(node) && !self.is_new(node);
         // When two clusters become one, each takes the other's members for new ones.
         let all_vouch = !map.suffice(self.known().filter(|node| may_vouch(*node)), needed);

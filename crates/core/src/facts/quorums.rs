@@ -3,16 +3,21 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cortado_engine::sql::SqlState;
 use cortado_protocol::NodeId;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::expiry::needed;
-use cortado_protocol::topology::{MemberMap, Zone};
+use cortado_protocol::topology::{Copies, MemberMap, Zone};
 
 use super::Facts;
 
 /// Time after which all live nodes have the same view. A node that has run for less may see fewer
 /// members than there are.
 const JOIN: Duration = Duration::from_secs(5);
+
+const MAY_HAVE_LOST: &str = "the cluster has lost disks that may have had the last copies of acknowledged events, so \
+    no stream can prove that it is whole. Put these data folders back if they still exist. `cortado accept-loss` goes \
+    on with the events that are left";
 
 /// Why this node can acknowledge nothing now. That may change with the members, so clients try again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,6 +48,45 @@ impl From<NoReplicas> for ClientError {
 }
 
 impl Facts {
+    /// The copies that all acknowledged entries have. Readers and irreversible steps may rely on them.
+    pub fn proved_copies(&self) -> Copies {
+        self.map.current.copies.unwrap_or_else(|| self.config.first_copies())
+    }
+
+    /// The copies that new entries get. While they rise, these are more than the proved ones.
+    pub(crate) fn written_copies(&self) -> Copies {
+        self.map.rising().unwrap_or_else(|| self.proved_copies())
+    }
+
+    /// The number of owners of a slot (R).
+    pub fn replicas(&self) -> usize {
+        self.written_copies().replicas.into()
+    }
+
+    /// The copies that an acknowledgement needs now (W).
+    pub(crate) fn min_copies(&self) -> usize {
+        self.written_copies().min_copies.into()
+    }
+
+    /// The W of a topology that names none.
+    pub(crate) fn first_min_copies(&self) -> usize {
+        self.config.first_copies().min_copies.into()
+    }
+
+    /// Why no stream may answer, if lost disks may have had the last copies of events.
+    pub fn possible_loss(&self) -> Option<&'static str> {
+        self.peers.losses.is_unaccepted().then_some(MAY_HAVE_LOST)
+    }
+
+    /// Checks that streams may answer.
+    ///
+    /// # Errors
+    /// After a [possible loss](Self::possible_loss). Only an admin ends that, so clients do not try again.
+    pub fn check_nothing_lost(&self) -> Result<(), ClientError> {
+        self.possible_loss()
+            .map_or(Ok(()), |why| Err(ClientError::conflict(SqlState::DAMAGED.tag(why))))
+    }
+
     /// Members that there are, or should be.
     pub fn expected_members(&self) -> usize {
         self.roster.expected(self.config.expected_nodes)
@@ -55,7 +99,7 @@ impl Facts {
 
     /// Whether a member is settled, and its copies count.
     pub(crate) fn may_take_roles(&self, node: NodeId) -> bool {
-        !self.roster.is_new(node) && self.map.counts(node, self.config.min_copies.into())
+        !self.roster.is_new(node) && self.map.counts(node, self.first_min_copies())
     }
 
     /// The zone that a member has named, or else the one that the map gives it.
@@ -68,17 +112,22 @@ impl Facts {
 
     /// Whether copies at these nodes are enough.
     pub fn suffice(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
-        self.map.suffice(nodes, self.config.min_copies.into())
+        self.map.suffice(nodes, self.first_min_copies())
     }
 
-    /// The failure domains of the members that are not `heard`. With W of them, those members could have acknowledged
-    /// an entry among themselves.
-    pub(crate) fn silent_domains(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> usize {
+    /// How many more failure domains than those of the members that are not `heard` may be silent. `None` if those members
+    /// could have acknowledged an entry among themselves.
+    pub(crate) fn spare_domains(
+        &self,
+        map: &MemberMap,
+        heard: impl Fn(NodeId) -> bool,
+    ) -> Option<usize> {
         let silent = Vec::from_iter(self.roster.all().filter(|node| !heard(*node)));
-        let domains = map
-            .topologies()
-            .map(|topology| topology.domains(&silent, self.config.min_copies.into()));
-        domains.max().unwrap_or_default() + self.never_seen()
+        let spare = map.topologies().map(|topology| {
+            let needed = topology.min_copies(self.first_min_copies());
+            needed.checked_sub(1 + topology.domains(&silent, needed) + self.never_seen())
+        });
+        spare.min()?
     }
 
     fn never_seen(&self) -> usize {
@@ -88,7 +137,7 @@ impl Facts {
     /// Whether the members that are `heard` and vouch have every acknowledged entry, and are a majority in each topology.
     pub fn are_quorum(&self, map: &MemberMap, heard: impl Fn(NodeId) -> bool) -> bool {
         let counts = |node| heard(node) && self.vouches(node);
-        self.silent_domains(map, counts) < self.config.min_copies.into()
+        self.spare_domains(map, counts).is_some()
             && map.topologies().all(|topology| {
                 let members = || self.roster.all().filter(|node| !topology.out.contains(node));
                 2 * members().filter(|node| counts(*node)).count()
@@ -103,11 +152,11 @@ impl Facts {
 
     /// Whether so many members are away or recovering that some acknowledged entry may be on none of the others.
     pub fn misses_too_many(&self) -> bool {
-        let (away, needed) = (self.away(), usize::from(self.config.min_copies));
+        let (away, needed) = (self.away(), usize::from(self.proved_copies().min_copies));
         let is_heard = |node| self.members.is_reachable(node) && self.vouches(node);
         away > 0
             && away + self.recovering().count() >= needed
-            && self.silent_domains(&self.map, is_heard) >= needed
+            && self.spare_domains(&self.map, is_heard).is_none()
     }
 
     /// Whether a member's answers count for a quorum. If a recovering member lacks something, that proves nothing.
@@ -133,15 +182,14 @@ impl Facts {
 
     /// Whether these nodes together have every acknowledged entry that any member has.
     pub fn are_read_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
-        let others =
-            self.silent_domains(&self.map, |node| nodes.contains(&node) && self.vouches(node));
-        others < self.config.min_copies.into() || self.are_all(nodes)
+        let counts = |node| nodes.contains(&node) && self.vouches(node);
+        self.spare_domains(&self.map, counts).is_some() || self.are_all(nodes)
     }
 
     /// The members that are away, if they are so many that no job can be dropped
     /// without them.
     pub(crate) fn lacks_members(&self) -> Option<Vec<NodeId>> {
-        let needed = needed(self.expected_members(), self.config.min_copies);
+        let needed = needed(self.expected_members(), self.proved_copies().min_copies);
         let (here, away): (Vec<_>, Vec<_>) =
             self.roster.known().partition(|node| self.members.is_reachable(*node));
         (here.len() < needed).then_some(away)
@@ -158,7 +206,7 @@ impl Facts {
     /// # Errors
     /// What is missing.
     pub fn replicas_suffice(&self) -> Result<(), NoReplicas> {
-        let (live, needed) = (self.members.live.len(), usize::from(self.config.min_copies));
+        let (live, needed) = (self.members.live.len(), self.min_copies());
         if let Some(why) = self.agreement.misfit(self.config.node) {
             Err(NoReplicas::Misfit { node: self.config.node, why: why.to_owned() })
         } else if live < needed {
@@ -176,12 +224,17 @@ impl Facts {
     }
 
     /// Whether this node's own copy would acknowledge an entry that the other members never ask for. W is 1,
-    /// and the node is not settled: it has roles only to answer clients ([`Facts::settled_of`]).
+    /// and the node is not settled: it has roles only to answer clients ([`Facts::settled_of`]). Or it has lost
+    /// its disk, and no peer has told it yet whether W has risen.
     pub(crate) fn would_acknowledge_unseen(&self) -> bool {
         let me = self.config.node;
-        self.config.min_copies == 1
-            && self.members.live == [me]
-            && self.roster.is_new(me)
-            && self.roster.known().any(|node| node != me)
+        let is_unsettled = || {
+            self.members.live == [me]
+                && self.roster.is_new(me)
+                && self.roster.known().any(|node| node != me)
+        };
+        let may_lack_map =
+            || !self.vouches(me) && self.peers.zones.is_empty() && self.expected_members() > 1;
+        self.min_copies() == 1 && (is_unsettled() || may_lack_map())
     }
 }

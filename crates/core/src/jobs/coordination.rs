@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::sql::SqlState;
 use cortado_engine::{Durability, Run};
 use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
 use cortado_protocol::entry::Entry;
@@ -263,8 +264,9 @@ impl Coordination {
             return None;
         }
         let summaries = facts.located(job, up_to(&ends).iter(), SlotSet::META);
-        let durability =
-            Durability { replicas: facts.config.replicas, min_copies: facts.config.min_copies };
+        // Every coordinator has to compute the same receipt, also while the copies rise.
+        let first = facts.config.first_copies();
+        let durability = Durability { replicas: first.replicas, min_copies: first.min_copies };
         self.open(facts.now, job).phase = Phase::Compute;
         Some(Ending { plan, ends, durability, summaries })
     }
@@ -397,6 +399,11 @@ impl Coordination {
                 round.phase = Phase::Collect { gather: None };
             }
             (Phase::Close, Some(outcome)) => return self.close(facts, job, &outcome),
+            (Phase::Write { .. }, _)
+                if SqlState::of_message(&error.message) == Some(SqlState::DISK_FULL) =>
+            {
+                return self.fail(facts, job, error.message.clone());
+            }
             (Phase::Write { .. } | Phase::Close, _) => {
                 tracing::warn!(%job, %error, "could not write the result; trying again");
                 self.start_over(facts.now, job);

@@ -127,7 +127,7 @@ impl Core {
         if !self.handoff.is_draining() {
             return;
         }
-        let (now, min_copies) = (self.facts.now, self.facts.config.min_copies.into());
+        let (now, min_copies) = (self.facts.now, self.facts.min_copies());
         let votes = self.facts.catalog.has_vote_to_give(now, min_copies);
         let replicating = !self.hand_over_state() || self.replicator.is_busy() || votes;
         if self.handoff.is_drained(&self.facts, replicating, &mut self.out) {

@@ -210,6 +210,10 @@ impl Core {
         self.tell_streams(Event::NotStored { from, key, reason });
         let failed = self.replicator.on_not_stored(&mut self.out, from, key, reason);
         self.entry_failed(failed);
+        if reason == NotStored::Full && self.facts.peers.full.contains(&from) {
+            let failed = self.replicator.fail_without_room(&self.facts, &mut self.out, key);
+            self.entry_failed(failed);
+        }
     }
 
     /// An entry is on W nodes. It is this node's `own` if it wrote it as a coordinator.

@@ -7,10 +7,10 @@ use cortado_protocol::access::{Access, ScramKeys, Token};
 use cortado_protocol::crash::{Cause, Crash};
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::frame::to_postcard;
-use cortado_protocol::refill::DiskMark;
+use cortado_protocol::refill::{DiskMark, LossCount};
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{Floors, Seal};
-use cortado_protocol::topology::{MemberMap, Topology};
+use cortado_protocol::topology::{Copies, MemberMap, Topology};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 use golden::{Format, Golden};
 use serde::Serialize;
@@ -91,6 +91,26 @@ fn state_files_have_their_released_bytes() {
     }
     let parts = StateFile::all().filter(|file| matches!(file, StateFile::Tombstones(_)));
     golden.text("parts of the tombstones", parts.count());
+    golden.check();
+}
+
+#[test]
+fn risen_copies_and_losses_keep_their_bytes() {
+    let mut golden = Golden::new(Format::State, "copies");
+    let mut map = member_map();
+    map.current.copies = Some(Copies { replicas: 2, min_copies: 1 });
+    map.next.iter_mut().for_each(|next| next.copies = Some(Copies::default()));
+    let bytes = to_postcard(&map);
+    golden.bytes("member-map with copies", &bytes);
+    assert_eq!(restored(StateFile::Map, &bytes).member_map(), &map);
+
+    let mut peers = peers();
+    peers.change_losses(|losses| {
+        losses.hear(LossCount { noticed: 2, accepted: 2 });
+        losses.add(node("c"), &Topology::default(), 1);
+    });
+    golden.bytes("peers with a loss", &peers.encode());
+    assert!(restored(StateFile::Peers, &peers.encode()).may_have_lost());
     golden.check();
 }
 
@@ -200,6 +220,6 @@ fn crashes() -> Vec<(JobId, Crash)> {
 
 fn member_map() -> MemberMap {
     let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
-    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones, copies: None };
     MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

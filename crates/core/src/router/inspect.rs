@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cortado_protocol::client::{ClientResponse, RingView};
 use cortado_protocol::peer::{EdgeCoverage, Hello};
-use cortado_protocol::topology::{MemberMap, Tolerance};
+use cortado_protocol::topology::{Copies, MemberMap, Tolerance};
 use cortado_protocol::version::{Terms, Versions};
 use cortado_protocol::{Edge, JobId, LogId, NodeId, SlotSet, frame};
 
@@ -91,6 +91,18 @@ impl Core {
     #[must_use]
     pub fn tolerance(&self) -> Tolerance {
         tolerance::of(&self.facts)
+    }
+
+    /// The copies that all acknowledged entries have.
+    #[must_use]
+    pub fn copies(&self) -> Copies {
+        self.facts.proved_copies()
+    }
+
+    /// Whether lost disks may have had the last copies of events, and no admin has accepted that.
+    #[must_use]
+    pub fn may_have_lost(&self) -> bool {
+        self.facts.possible_loss().is_some()
     }
 
     /// The map that this node obeys, for tests.

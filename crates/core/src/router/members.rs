@@ -79,7 +79,7 @@ impl Core {
     pub(super) fn update_members(&mut self) -> bool {
         self.facts.agreement.judge(&self.facts.told.reachable);
         let (me, told) = (self.facts.config.node, self.facts.settled_of(&self.facts.told));
-        let members = self.facts.reach.effective(&told, self.facts.config.min_copies.into());
+        let members = self.facts.reach.effective(&told, self.facts.min_copies());
         let half_reached = self.facts.half_reached.clone();
         let before = self.facts.set_members(members);
         let members = self.facts.members.clone();
@@ -193,7 +193,7 @@ impl Core {
             let is_forgotten = self.facts.roster.barred() != barred;
             for node in before {
                 if self.facts.roster.has_left(node) && (is_forgotten || !self.facts.vouches(node)) {
-                    self.after_loss_of_member(node);
+                    self.after_loss_of_member(node, is_forgotten);
                 }
             }
             self.save_roster();
@@ -227,8 +227,8 @@ impl Core {
     /// New members take roles once enough others have them on disk. Some members may not have
     /// received that from enough others.
     pub(super) fn settle_members(&mut self) {
-        let config = &self.facts.config;
-        if self.facts.roster.settle(config.node, &self.facts.map, config.min_copies) {
+        let (me, first) = (self.facts.config.node, self.facts.first_min_copies());
+        if self.facts.roster.settle(me, &self.facts.map, first) {
             self.state_files.save(StateFile::Members, Some(Then::TellRoster));
             self.take_members();
         }
@@ -251,7 +251,7 @@ impl Core {
         tracing::warn!(%node, "forgotten: it counts no more, and its certificate opens nothing");
         self.facts.roster.forget(node);
         if !self.facts.roster.is_out(node) {
-            self.after_loss_of_member(node);
+            self.after_loss_of_member(node, true);
         }
         self.tell_departed();
         self.save_roster();

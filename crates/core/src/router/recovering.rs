@@ -16,6 +16,8 @@
 //! While these members and those that are away are W together, a promise may be hidden. Streams with a retention then
 //! publish no rows, since the promise may retire windows. It may also seal a publisher. So a batch of events is
 //! acknowledged by W members that vouch for their disks or, while no promise can be hidden, by all its owners.
+//!
+//! If W members lose data together, no refill proves that nothing is missing: see [`Losses`].
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
@@ -23,6 +25,7 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::refill::DiskStatus;
 
 use super::Core;
+use crate::cluster::losses::Losses;
 use crate::config::PlantedBug;
 use crate::coordinator::Event;
 use crate::effect::StateFile;
@@ -36,10 +39,50 @@ impl Core {
         (StateFile::Peers, self.facts.peers.encode())
     }
 
+    /// Records of the log are gone. Call this like [`Core::has_lost_data`], and before it.
+    pub fn has_lost_records(&mut self) {
+        self.count_loss_of(self.facts.config.node);
+    }
+
+    /// What a member had is gone for certain.
+    fn count_loss_of(&mut self, member: NodeId) {
+        let topology = self.facts.map.current.clone();
+        let min_copies = self.facts.proved_copies().min_copies.into();
+        self.change_losses(|losses| losses.add(member, &topology, min_copies));
+    }
+
+    /// Peers hear of the change ahead of this node's next message.
+    fn change_losses(&mut self, change: impl FnOnce(&mut Losses)) {
+        let was_known = self.facts.peers.losses.is_unaccepted();
+        if self.facts.peers.change_losses(change) {
+            self.disk_statuses.changed();
+        }
+        if let Some(why) = self.facts.possible_loss().filter(|_| !was_known) {
+            tracing::error!("{why}");
+        }
+    }
+
+    /// An admin lets the streams go on with what is left.
+    pub(super) fn accept_loss(&mut self) {
+        if self.facts.peers.losses.is_unaccepted() {
+            tracing::warn!("an admin has accepted that acknowledged events may be lost");
+        }
+        self.change_losses(Losses::accept);
+        self.spread_disk_status();
+    }
+
+    /// This node's disk has come to its reserve, or has room again.
+    pub(super) fn on_disk_full(&mut self, is_full: bool) {
+        self.facts.peers.set_full(self.facts.config.node, is_full);
+        self.disk_statuses.changed();
+        self.spread_disk_status();
+    }
+
     /// This node has lost data. The proofs that it has collected may be older than that.
     pub(super) fn on_own_loss(&mut self) {
         tracing::warn!("this node has lost data, and counts for no quorum until it is refilled");
         self.facts.peers.has_lost_data(self.facts.config.node);
+        self.count_loss_of(self.facts.config.node);
         self.begin_recovery();
     }
 
@@ -66,7 +109,10 @@ impl Core {
 
     /// A member has gone for good without handing over all that it had acknowledged. Nobody knows which entries lack a
     /// copy now, so each remaining member is recovering.
-    pub(super) fn after_loss_of_member(&mut self, member: NodeId) {
+    pub(super) fn after_loss_of_member(&mut self, member: NodeId, is_forgotten: bool) {
+        if is_forgotten {
+            self.count_loss_of(member);
+        }
         self.replicator.void(&self.facts, member);
         self.facts.peers.needs_proof();
         self.begin_recovery();
@@ -76,6 +122,7 @@ impl Core {
     pub(super) fn on_loss_of(&mut self, peer: NodeId) {
         tracing::warn!(%peer, "returned with another log, or an older one: its copies count no more");
         self.facts.peers.has_lost_data(peer);
+        self.count_loss_of(peer);
         self.out.send(peer, PeerMessage::LogLost);
         self.void_copies_of(peer);
     }
@@ -119,7 +166,17 @@ impl Core {
         }
         self.facts.peers.zones.insert(peer, disk_status.zone.clone());
         self.facts.peers.pg_addrs.insert(peer, disk_status.pg_addr);
+        self.facts.peers.set_full(peer, disk_status.is_full);
         disk_status.map.iter().for_each(|map| self.on_map(map));
+        // The map says how many losses are too many. A loss that the peer has counted is not counted again.
+        if disk_status.has_lost {
+            self.count_loss_of(peer);
+        }
+        let is_refilled = self.facts.vouches(peer);
+        self.change_losses(|losses| {
+            losses.hear(disk_status.losses);
+            losses.remove(|member| member == peer && is_refilled);
+        });
     }
 
     /// A peer says that it is recovering: it is offered its copies.
@@ -134,7 +191,9 @@ impl Core {
         tracing::info!("the refill is complete: this node counts for quorums");
         self.count_again();
         self.refill.stop();
-        self.facts.peers.is_refilled(self.facts.config.node);
+        let (me, members) = (self.facts.config.node, Vec::from_iter(self.facts.roster.all()));
+        self.facts.peers.is_refilled(me);
+        self.change_losses(|losses| losses.remove(|node| node == me || !members.contains(&node)));
         self.prove_map_anew();
         self.disk_statuses.changed();
     }

@@ -109,7 +109,7 @@ impl Core {
         let others = || facts.live_others();
         let have_all =
             Vec::from_iter(others().filter(|node| state_transfers.send(facts, out, *node)));
-        have_all.len() >= others().count().min(facts.config.replicas.into())
+        have_all.len() >= others().count().min(facts.replicas())
             && (facts.suffice(have_all) || !facts.suffice(others()))
     }
 }

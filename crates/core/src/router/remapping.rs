@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use cortado_catalog::Change;
-use cortado_protocol::topology::MemberMap;
+use cortado_protocol::client::{ClientError, ClientResponse};
+use cortado_protocol::topology::{Copies, CopiesRequest, MemberMap};
 
 use super::Core;
+use crate::cluster::remapping;
 use crate::cluster::state_transfer::StateTransfers;
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
@@ -23,6 +25,50 @@ impl Core {
         if let Some(map) = self.remapping.tick(&self.facts, &mut self.out) {
             self.ask_catalog(Some(Change::Map(map.into())), Waiter::Map);
         }
+    }
+
+    pub(super) fn on_copies_request(&mut self, ticket: u64, request: CopiesRequest) {
+        let outcome = match request {
+            CopiesRequest::Raise(copies) => self.raise_copies(copies),
+            CopiesRequest::AcceptLoss => {
+                self.accept_loss();
+                Ok(())
+            }
+        };
+        self.out.reply(
+            ticket,
+            outcome.map_or_else(ClientResponse::Error, |()| ClientResponse::Accepted),
+        );
+    }
+
+    /// Proposes the first of the map's two commits. The client asks again until the second one is there.
+    fn raise_copies(&mut self, copies: Copies) -> Result<(), ClientError> {
+        let (proved, members) = (self.facts.proved_copies(), self.facts.expected_members());
+        if copies.at_least(proved) != copies {
+            let message =
+                format!("the cluster keeps {proved} copies, and their number never falls");
+            return Err(ClientError::bad_input(message));
+        }
+        if copies == proved {
+            return Ok(());
+        }
+        if copies.among(members) != copies {
+            return Err(ClientError::bad_input(format!(
+                "{copies} copies: expected at most one replica for each of the {members} members, and no more \
+                 copies before an acknowledgement than replicas"
+            )));
+        }
+        if let Some(map) = remapping::raised(&self.facts, copies) {
+            self.ask_catalog(Some(Change::Map(map.into())), Waiter::Map);
+        }
+        Err(ClientError::unavailable(match self.facts.map.rising() {
+            Some(_) => {
+                "the members are still making the new copies; `cortado nodes` shows when they are done"
+            }
+            None => {
+                "the copies begin to rise once all members work and the catalog answers; see `cortado nodes`"
+            }
+        }))
     }
 
     /// The catalog or a peer shows a map. Answers and confirmations from before a later one count no more.

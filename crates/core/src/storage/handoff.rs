@@ -545,7 +545,7 @@ impl Handoff {
         {
             return SlotSet::EMPTY;
         }
-        self.confirmed_slots(facts, job, foreign, usize::from(facts.config.replicas))
+        self.confirmed_slots(facts, job, foreign, facts.replicas())
     }
 
     /// Of `slots`, those whose every entry here is confirmed by at least `enough` owners.

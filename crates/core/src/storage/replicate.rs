@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::mebi;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::JobEntry;
@@ -107,10 +108,18 @@ impl Outstanding {
 
     fn is_durable(&self, facts: &Facts) -> bool {
         let copies = Vec::from_iter(self.copies.iter().map(|(node, (_, slots))| (*node, *slots)));
-        facts
-            .map
-            .safe_slots(&copies, facts.config.min_copies.into())
-            .contains_all(self.entry.head.slots)
+        facts.map.safe_slots(&copies, facts.first_min_copies()).contains_all(self.entry.head.slots)
+    }
+
+    /// Whether so many owners have full disks that the others can't make the entry durable.
+    fn lacks_room(&self, facts: &Facts) -> bool {
+        let placement = facts.placement(self.entry.head.key.job);
+        let with_room = placement.by_owner.iter().copied();
+        let with_room = with_room.filter(|(owner, _)| !facts.peers.full.contains(owner));
+        let stored = self.copies.iter().map(|(node, (_, slots))| (*node, *slots));
+        let possible = Vec::from_iter(with_room.chain(stored));
+        let safe = facts.map.safe_slots(&possible, facts.first_min_copies());
+        !safe.contains_all(self.entry.head.slots)
     }
 }
 
@@ -124,6 +133,14 @@ fn conflict(key: EntryKey) -> ClientError {
         format!("batch {number} was recorded before with other content; did the dataset change?")
     };
     ClientError::conflict(message)
+}
+
+fn disk_full(facts: &Facts) -> ClientError {
+    let nodes = NodeId::join(&facts.peers.full, ", ");
+    ClientError::conflict(SqlState::DISK_FULL.tag(format!(
+        "disk full at {nodes}, so nothing was changed. Enlarge these disks, or free space with DROP or TRUNCATE; \
+         a DELETE needs some room, which a lower disk_reserve_mib gives it"
+    )))
 }
 
 impl Replicator {
@@ -241,7 +258,7 @@ impl Replicator {
         }
         let done = self.outstanding.remove(&name).expect("looked up just now");
         let (copies, replicas, mut is_of_coordinator) =
-            (done.fewest_copies(), facts.config.replicas, false);
+            (done.fewest_copies(), facts.written_copies().replicas, false);
         for asker in done.askers {
             match asker {
                 Asker::Batch { tickets, rejected } => {
@@ -285,6 +302,19 @@ impl Replicator {
         self.fail(out, key, error)
     }
 
+    /// A member with a full disk has refused an entry. The blocks of a statement fail at once if too few disks have room.
+    /// Uploads and publishers wait instead, since they hold back their input.
+    pub(crate) fn fail_without_room(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        key: EntryKey,
+    ) -> Option<Failed> {
+        let outstanding = self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)?;
+        let is_hopeless = key.job.is_written() && outstanding.lacks_room(facts);
+        is_hopeless.then(|| self.fail(out, key, disk_full(facts)))?
+    }
+
     pub(crate) fn fail(
         &mut self,
         out: &mut Outbox,
@@ -326,7 +356,7 @@ impl Replicator {
         key: EntryKey,
     ) -> Option<Failed> {
         let outstanding = self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)?;
-        let needed = facts.config.min_copies;
+        let needed = facts.written_copies().min_copies;
         let reason = match (facts.replicas_suffice(), outstanding.lack) {
             (Err(reason), _) => reason.to_string(),
             (Ok(()), _) if outstanding.expiring => {

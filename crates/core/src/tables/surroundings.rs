@@ -27,7 +27,7 @@ pub(crate) fn view(facts: &Facts) -> View {
             facts.roster.remaining_of(config.expected_nodes)
         },
         has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
-        min_copies: config.min_copies.into(),
+        min_copies: facts.min_copies(),
     }
 }
 

@@ -18,9 +18,25 @@ impl Scenario {
         Self { sessions: 3, steps, ..Self::calm(nodes, 0) }
     }
 
+    /// Sessions or a stream on one node, which becomes three and then loses a disk.
+    #[must_use]
+    pub fn growing(seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x6_7065);
+        let drawn = Self { steps: loss::after_growth(rng), ..Self::calm(1, 0) };
+        if rng.random_bool(0.4) {
+            return Self { sessions: 3, ..drawn }.with_writers(seed);
+        }
+        let (head_start, pace) = (Duration::ZERO, Duration::from_millis(200));
+        let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
+        Self { publishers: 3, views, retention: retention(seed), ..drawn }
+    }
+
     /// A loss under sessions or a stream. In every second run, some faults of the seed come among its steps.
     #[must_use]
     pub fn with_loss(seed: u64) -> Self {
+        if seed % 7 == 5 {
+            return Self::growing(seed);
+        }
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x10_55e5);
         let loss = Loss::ALL[rng.random_range(0..Loss::ALL.len())];
         let mut drawn = Self::losing(seed, loss, [3, 3, 3, 4, 5][rng.random_range(0..5)]);

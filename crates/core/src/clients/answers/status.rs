@@ -172,7 +172,7 @@ fn waits_for(
     match progress.map(|progress| &progress.step) {
         Some(Step::Copies { left }) => Some(format!(
             "waits for copies of its batches: {left} slots are on fewer than {} nodes",
-            facts.config.min_copies
+            facts.min_copies()
         )),
         Some(Step::Stages(_, Some(MissingLoad { table, load, .. }))) if !load.is_part() => {
             Some(format!("waits for entries of the stream '{table}' that no live node has"))

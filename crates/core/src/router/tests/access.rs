@@ -128,6 +128,7 @@ fn only_admins_operate_and_readers_submit_nothing() {
     let operate = [
         ClientRequest::Drain(node("b")),
         ClientRequest::Forget(node("b")),
+        ClientRequest::Copies(cortado_protocol::topology::CopiesRequest::AcceptLoss),
         ClientRequest::Access(AccessRequest::List),
         ClientRequest::Access(AccessRequest::Revoke(1)),
         ClientRequest::Chaos(cortado_protocol::chaos::Order::Heal),

@@ -44,7 +44,7 @@ impl Handoff {
         if others > 0 && (facts.members.live.binary_search(&me).is_ok() || replicating) {
             return false;
         }
-        let enough = others.min(usize::from(facts.config.replicas));
+        let enough = others.min(facts.replicas());
         let is_missed = |(job, held): &(JobId, &JobIndex)| {
             let slots = held.all_slots();
             self.confirmed_slots(facts, *job, slots, enough) != slots

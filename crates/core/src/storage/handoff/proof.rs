@@ -102,7 +102,7 @@ impl Handoff {
     ) -> bool {
         let Some(held) = facts.ledger.job(job) else { return true };
         let (placement, is_settled) = (facts.placement(job), self.settled.contains(&job));
-        let needed = facts.expected_members().min(facts.config.min_copies.into());
+        let needed = facts.expected_members().min(topology.min_copies(facts.first_min_copies()));
         let others = || placement.by_owner.iter().filter(|(owner, _)| *owner != facts.config.node);
         let placed = placement.by_owner.iter().fold(SlotSet::EMPTY, |all, (_, own)| all.or(*own));
         let parts = held.coverage(if placed.is_empty() { SlotSet::ALL } else { placed }, true);
