@@ -10,6 +10,7 @@ mod catalog_command;
 mod chaos_command;
 mod cluster_commands;
 mod confirm;
+mod copies_command;
 mod dead_letters;
 mod destination;
 mod events_command;
@@ -198,6 +199,11 @@ async fn run_with(
         Command::Drain { node } => cluster_commands::drain(&cluster, node, output).await,
         Command::Recover => catalog_command::recover(&cluster, asks || global.yes, output).await,
         Command::Forget { node } => cluster_commands::forget(&cluster, node, output).await,
+        Command::RaiseCopies { replicas, min_copies } => {
+            let copies = cortado_protocol::topology::Copies { replicas, min_copies };
+            copies_command::raise(&cluster, copies, output).await
+        }
+        Command::AcceptLoss => copies_command::accept_loss(&cluster, output).await,
         Command::Events(command) => events_command::run(cluster, command, output).await,
         Command::Chaos(command) => {
             chaos_command::run(cluster, global.cluster.as_deref(), command, output).await

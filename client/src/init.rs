@@ -20,7 +20,6 @@ use cortado_transport::Profile;
 use serde::Serialize;
 
 use crate::authorities::{Authorities, NodeFiles, internal};
-use crate::durability::Durability;
 use crate::{Error, Timing, files};
 pub use folder::CLIENT_PORT;
 use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
@@ -92,8 +91,8 @@ struct NodeConfig<'a> {
     http_advertise: Option<SocketAddr>,
     join: &'a [String],
     expected_nodes: usize,
-    replicas: u8,
-    min_copies: u8,
+    #[serde(flatten)]
+    copies: toml::Table,
     profile: &'a str,
     reviver: &'a str,
     allow_chaos: bool,
@@ -220,8 +219,6 @@ fn config(
     published_http: Option<SocketAddr>,
     join: &[String],
 ) -> String {
-    let nodes = u16::try_from(join.len()).unwrap_or(u16::MAX);
-    let copies = Durability::of(nodes, options.replicas, options.min_copies);
     let own = host.name().filter(|name| *name != node.as_str());
     let config = NodeConfig {
         cluster: &options.cluster,
@@ -238,8 +235,7 @@ fn config(
         http_advertise: published_http,
         join,
         expected_nodes: join.len(),
-        replicas: copies.replicas,
-        min_copies: copies.min_copies,
+        copies: crate::copies::settings(join.len(), options.replicas, options.min_copies),
         profile: options.timing.profile(),
         reviver: &options.reviver,
         allow_chaos: options.allow_chaos,
@@ -320,7 +316,7 @@ mod tests {
         let config = fs::read_to_string(dir.join("node-2/node.toml")).unwrap();
         let config: toml::Table = config.parse().unwrap();
         assert_eq!(config["node"].as_str(), Some("node-2"));
-        assert_eq!(config["replicas"].as_integer(), Some(2), "no more copies than nodes");
+        assert_eq!(config["first_nodes"].as_integer(), Some(2), "no more copies than nodes");
         assert_eq!(config["join"].as_array().unwrap()[1].as_str(), Some("host-2:7400"));
         assert!(config.get("advertise").is_none(), "a name may stand for another address later");
         let first = fs::read_to_string(dir.join("node-1/node.toml")).unwrap();
@@ -401,7 +397,7 @@ mod tests {
         assert_eq!(grown.published[&node_name(4)].port(), 17405);
         let (first, last) = (settings(&dir.path().join("node-1")), dir.path().join("node-4"));
         assert_eq!(settings(&last)["http_advertise"].as_str(), Some("127.0.0.1:5003"));
-        assert_eq!(settings(&last)["replicas"].as_integer(), Some(2), "as on the running nodes");
+        assert_eq!(settings(&last)["first_nodes"].as_integer(), Some(2), "as on the running nodes");
         assert_eq!(settings(&last)["join"], first["join"]);
         let key = fs::read(last.join("node.key")).unwrap();
         assert_eq!((start(2), start(4)), (grown.clone(), grown));

@@ -9,6 +9,7 @@ mod authorities;
 pub mod chaos;
 pub mod cli;
 mod cluster;
+mod copies;
 mod durability;
 mod error;
 pub mod events;

@@ -187,6 +187,8 @@ pub struct Settings {
     /// Copies needed before an acknowledgement (W).
     #[serde(default = "small::<_, 2>")]
     pub min_copies: u8,
+    /// The members with which the cluster has begun, if they were too few for R and W. These then rise with the members.
+    pub first_nodes: Option<std::num::NonZeroU16>,
     /// The name of the nodes that may fail together with this one.
     pub zone: Option<Zone>,
     /// A key that has no effect. The node warns of it, so that a configuration of 0.3.0 still starts.

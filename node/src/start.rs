@@ -41,6 +41,7 @@ use crate::storage::crash_marker::{self, Notes};
 use crate::storage::disk::{Disk, NodeState};
 use crate::storage::scratch::ScratchSpace;
 use crate::storage::scrub::{Pace, Scrub};
+use crate::storage::space::Space;
 use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::{Supervision, Surroundings};
 use crate::system::clock::unix_ms;
@@ -174,7 +175,7 @@ pub async fn run(
     };
     let log_config =
         LogConfig { reserve_bytes: settings.disk_reserve_mib << 20, ..LogConfig::default() };
-    let needs_all = settings.replicas == 1 && !settings.restored;
+    let needs_all = core.copies().replicas == 1 && !settings.restored;
     let (log, joined) =
         beside_slow(|| disk.open_log(log_config, seed, needs_all, &mut core), || join(me))?;
     let log = log?;
@@ -188,6 +189,7 @@ pub async fn run(
         Workers::start(threads, (&log.reader(), &scratch), &done, &meters, &notes.at_work())?;
     let (webhooks, delivered) = Webhooks::new(&authorities, &settings.webhook_allow);
     let (found, damaged) = mpsc::unbounded_channel();
+    let space = Space::watch(log.reader(), settings.disk_reserve_mib << 20);
     let scrub = Scrub::start(log.reader(), Pace::default(), move |record, head| {
         // Fails only while the process ends.
         let _ = found.send((record, head));
@@ -278,6 +280,7 @@ pub async fn run(
         saved: state_events,
         delivered,
         damaged,
+        space,
         tasks,
         stop: stop.clone(),
         pings: health.started(),
@@ -463,6 +466,7 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         program: format!("{} ({})", env!("CARGO_PKG_VERSION"), env!("CORTADO_REVISION")),
         replicas: settings.replicas,
         min_copies: settings.min_copies,
+        first_nodes: settings.first_nodes.map(u16::from),
         slots: settings.slots,
         expected_nodes: settings.expected_nodes,
         max_running_jobs: settings.max_running_jobs,

@@ -8,7 +8,7 @@ use cortado_session::losses;
 
 use super::args::{Command, EventsCommand, GlobalArguments};
 use super::cluster_commands::risk_of_forgetting;
-use super::{catalog_command, output};
+use super::{catalog_command, copies_command, output};
 use crate::{Cluster, Error, job, stream};
 
 /// Whether a person can see a question and answer it, and has not agreed in advance.
@@ -24,6 +24,7 @@ pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), 
             stream::find(cluster, &stream.stream).await?
         }
         Command::Recover => return ask(Some(catalog_command::RISK.to_owned())).await,
+        Command::AcceptLoss => return ask(Some(copies_command::RISK.to_owned())).await,
         Command::Forget { node } => return ask(risk_of_forgetting(cluster, *node).await?).await,
         _ => return Ok(()),
     };

@@ -8,9 +8,10 @@ use cortado_protocol::rights::Role;
 use cortado_transport::Profile;
 
 use super::nodes::{LOOPBACK, NodeConfig};
-use super::{Durability, Folder, NodeFolder, PortClaim, ports};
+use super::{Folder, NodeFolder, PortClaim, ports};
 use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
+use crate::copies;
 use crate::generate::Random;
 
 /// The name in the certificate of the profile.
@@ -22,13 +23,9 @@ pub(super) const ZONES: RangeInclusive<char> = 'a'..='z';
 pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error> {
     let mut nodes = folder.nodes()?;
     let existing = nodes.len();
-    let durability = match nodes.first() {
-        // A running cluster keeps its number of copies, which must be the same on all nodes.
-        Some(node) => (node.config.replicas, node.config.min_copies),
-        None => {
-            let all = Durability::of(count, folder.wanted.replicas, folder.wanted.min_copies);
-            (all.replicas, all.min_copies)
-        }
+    let copies = match nodes.first() {
+        Some(node) => copies::settings_in(&node.config.other),
+        None => copies::settings(count.into(), folder.wanted.replicas, folder.wanted.min_copies),
     };
     // New nodes expect more members than they are, or they could begin another cluster among themselves.
     let expected_nodes = match existing {
@@ -55,7 +52,7 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
             .map(String::from);
         let config = NodeConfig {
             zone,
-            ..config(folder, name, claim.ports().start, expected_nodes, durability)
+            ..config(folder, name, claim.ports().start, expected_nodes, copies.clone())
         };
         claims.push(claim);
         nodes.push(NodeFolder::create(folder.path(), config)?);
@@ -67,6 +64,11 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         let names = ["localhost".to_owned(), LOOPBACK.to_string()].into();
         authorities.write_node(node.path(), node.name(), &names)?;
         // Written last: a folder with a configuration counts as a node.
+        node.save()?;
+    }
+    // With a new disk, a node that has begun alone would otherwise begin alone again.
+    for node in nodes[..existing].iter_mut().filter(|node| node.config.expected_nodes == 1) {
+        (node.config.join, node.config.expected_nodes) = (join.clone(), expected_nodes);
         node.save()?;
     }
     write_profile(folder, &nodes, &authorities)?;
@@ -82,7 +84,7 @@ fn config(
     node: NodeId,
     port: u16,
     expected_nodes: u16,
-    (replicas, min_copies): (u8, u8),
+    copies: toml::Table,
 ) -> NodeConfig {
     NodeConfig {
         cluster: folder.wanted.cluster.clone(),
@@ -97,13 +99,11 @@ fn config(
         pg_port: Some(port + 4),
         join: Vec::new(),
         expected_nodes,
-        replicas,
-        min_copies,
         zone: None,
         profile: folder.wanted.timing.profile().into(),
         reviver: folder.wanted.reviver.clone(),
         allow_chaos: folder.wanted.allow_chaos,
-        other: toml::Table::new(),
+        other: copies,
         tls: NodeFiles::default(),
     }
 }

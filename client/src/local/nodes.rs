@@ -40,8 +40,6 @@ pub(super) struct NodeConfig {
     pub(super) pg_port: Option<u16>,
     pub(super) join: Vec<String>,
     pub(super) expected_nodes: u16,
-    pub(super) replicas: u8,
-    pub(super) min_copies: u8,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) zone: Option<String>,
     pub(super) profile: String,
@@ -51,7 +49,7 @@ pub(super) struct NodeConfig {
     /// Whether clients may disturb the node.
     #[serde(default)]
     pub(super) allow_chaos: bool,
-    /// Keys that a user has added; the node checks them.
+    /// The keys about copies, and those that a user has added; the node checks them.
     #[serde(flatten)]
     pub(super) other: toml::Table,
     pub(super) tls: NodeFiles,

@@ -274,6 +274,10 @@ pub(super) async fn start_and_await(
     let _ = cluster
         .ask(running[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
         .await;
+    let view = match usize::from(view.replicas) < running.len().min(folder.wanted.replicas.into()) {
+        true => crate::copies::await_rise(&cluster).await.unwrap_or(view),
+        false => view,
+    };
     let durability = Durability {
         nodes: running.len() as u16,
         replicas: view.replicas,

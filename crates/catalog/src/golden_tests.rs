@@ -298,6 +298,6 @@ fn a_released_file_opens_whole() {
 
 fn member_map() -> MemberMap {
     let zones = [("a".parse().expect("a name"), "z".to_owned().try_into().expect("a name"))].into();
-    let current = Topology { out: ["b".parse().expect("a name")].into(), zones };
+    let current = Topology { out: ["b".parse().expect("a name")].into(), zones, copies: None };
     MemberMap { epoch: 4, next: Some(current.clone()), current }
 }

@@ -54,6 +54,9 @@ impl Streams {
             request,
             StreamRequest::Events { .. } | StreamRequest::Dead(_) | StreamRequest::Image
         );
+        if reads_batches {
+            facts.check_nothing_lost()?;
+        }
         if reads_batches && let Some(why) = self.doubt(facts, out, job) {
             return Err(ClientError::unavailable(why));
         }

@@ -307,6 +307,7 @@ impl Disk {
             );
         }
         if report.has_lost_records() {
+            core.has_lost_records();
             self.note_loss(core)?;
             log.accept_losses().context("can't write to the log")?;
         }

@@ -218,6 +218,11 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     sheet.one("members_refilling", help, metrics.refilling);
     let help = "Further members that may fail at once while reads and writes go on";
     sheet.one("losses_tolerated", help, u64::from(metrics.tolerance.losses));
+    let help = "1 if three members or more keep so few copies that one lost disk may lose data";
+    sheet.one("copies_too_few", help, u64::from(metrics.tolerance.lacks_copies));
+    let help =
+        "1 if lost disks may have had the last copies of events, until an admin accepts that";
+    sheet.one("loss_unaccepted", help, u64::from(metrics.tolerance.may_have_lost));
     if !metrics.tolerance.zones.is_empty() {
         let help = "1 if any whole zone may fail while reads and writes go on";
         sheet.one("zone_loss_tolerated", help, u64::from(metrics.tolerance.survives_zone));

@@ -234,7 +234,7 @@ impl Expiry {
             since: facts.now,
             accepted: BTreeSet::new(),
             known: facts.roster.known().collect(),
-            min_copies: facts.config.min_copies,
+            min_copies: facts.proved_copies().min_copies,
         };
         self.proposals.insert(job, proposal);
         let ask = PeerMessage::Expire { job, number, reason };
@@ -349,7 +349,7 @@ pub(crate) fn agrees(
 /// Sends this node's agreement to the proposer.
 pub(crate) fn say_agreed(facts: &Facts, out: &mut Outbox, agreed: Agreement) {
     let Agreement { job, by, number, .. } = agreed;
-    let (known, min_copies) = (facts.roster.known().collect(), facts.config.min_copies);
+    let (known, min_copies) = (facts.roster.known().collect(), facts.proved_copies().min_copies);
     let answer = ExpireAnswer::Accepted { known, min_copies };
     out.send(by, PeerMessage::Expiring { job, number, answer });
 }

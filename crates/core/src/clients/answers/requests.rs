@@ -278,6 +278,7 @@ impl Answers {
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)
             | ClientRequest::Forget(_)
+            | ClientRequest::Copies(_)
             | ClientRequest::Access(_)
             | ClientRequest::Drain(_) => Next::Nothing,
         })
