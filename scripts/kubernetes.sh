@@ -4,8 +4,8 @@
 #
 #   scripts/kubernetes.sh
 #
-# Needs git, jq, openssl, python3, and `cortado` in BIN (target/release). micromamba installs etcd and Kubernetes below target/, unless KUBERNETES_BIN
-# names a folder with etcd, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler.
+# Needs git, jq, openssl, python3, and `cortado` in BIN (target/release). micromamba installs etcd and Kubernetes below
+# target/, unless KUBERNETES_BIN names a folder with etcd, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler.
 set -euo pipefail
 if [[ $# -gt 0 ]]; then
     sed -n '2,8s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"

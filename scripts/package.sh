@@ -53,6 +53,7 @@ files=()
 # Messages cite pages of the manual, and these link to the other files.
 manual() {
     cp -R --no-preserve=mode README.md CHANGELOG.md deploy docs plans results "$1/"
+    chmod 755 "$1"/deploy/*/*.sh
 }
 
 archive() {
@@ -82,8 +83,8 @@ END
         -e 's|^\[Unit\]$|&\nConditionPathExists=/etc/cortado/node.toml|' -e '/^# .systemctl stop/,$p' "$unit"
 }
 
-# The package starts and restarts no node: a node needs a configuration, and an upgrade has an order
-# (docs/guides/upgrading.md). It never deletes data or keys, and so keeps the user that owns them.
+# The package starts and restarts no node: a node needs a configuration, and an upgrade restarts all nodes
+# together (deploy/systemd/restart.sh). It never deletes data or keys, and so keeps the user that owns them.
 debian_scripts() {
     cat >"$1/postinst" <<'END'
 #!/bin/sh

@@ -43,6 +43,7 @@ renew() {
     cp -R "$copy" "$copy.old"
     names=$(kubectl get statefulset "$node" \
         --output 'jsonpath={.spec.template.spec.containers[0].env[?(@.name=="CORTADO_HTTP_HOSTS")].value}')
+    names=${names:-localhost}
     cortado init renew --dir "$dir" --http-hosts "${names//\$(POD_NAME)/$node-0}" "$copy"
     for file in node.toml node.key node.pem; do
         cmp -s "$copy.old/$file" "$copy/$file" || changes+=",\"$file\":\"$(base64 <"$copy/$file" | tr -d '\n')\""

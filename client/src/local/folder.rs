@@ -8,7 +8,6 @@ use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::NodeFolder;
-use super::page::TOKEN_FILE;
 use crate::authorities::Authorities;
 use crate::cluster::REVOKED_FILE;
 use crate::{Error, Timing, files};
@@ -17,6 +16,8 @@ use crate::{Error, Timing, files};
 const MARKER: &str = "cluster.toml";
 /// Locked while a command changes the folder.
 const LOCK: &str = ".lock";
+/// The token of the live page. Nodes keep only a hash of it.
+pub(super) const TOKEN_FILE: &str = "page.token";
 /// The profile's files.
 const PROFILE: [&str; 5] = ["profile.toml", "ca.pem", "client.pem", "client.key", REVOKED_FILE];
 

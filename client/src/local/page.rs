@@ -6,11 +6,9 @@ use std::time::Duration;
 
 use cortado_protocol::rights::Role;
 
-use super::Folder;
+use super::folder::{Folder, TOKEN_FILE};
 use crate::{Cluster, Error, Target, access, files};
 
-/// The file in the cluster's folder. Nodes keep only a hash of the token.
-pub(super) const TOKEN_FILE: &str = "page.token";
 /// The name of the token's holder.
 const HOLDER: &str = "local-page";
 /// How long the nodes may be silent. They have just answered.

@@ -66,8 +66,11 @@ fn the_page_has_one_token_that_only_reads_and_no_other_user_can_enter_the_folder
     for folder in &folders {
         fs::set_permissions(folder, Permissions::from_mode(0o755)).unwrap();
     }
+    // A data folder may be anywhere, and the operator may have made it.
+    cluster.kill("node-1");
+    fs::set_permissions(&files[2], Permissions::from_mode(0o755)).unwrap();
     assert_eq!(up(), first);
-    assert!(folders.iter().all(|folder| is_private(folder)));
+    assert!(folders.iter().chain(&files).all(|path| is_private(path)));
 
     fs::remove_file(&files[0]).unwrap();
     let second = up();
