@@ -1,9 +1,9 @@
 //! The node's disk: its log, and the small state files beside it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::DirBuilder;
+use std::fs::{self, DirBuilder, Permissions};
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
@@ -149,6 +149,10 @@ impl Disk {
             .mode(0o700)
             .create(folder)
             .with_context(|| format!("can't make {}", folder.display()))?;
+        // The operator may have made it. A folder that is shared on purpose (sticky or setgid), or is another user's, stays as it is.
+        if fs::metadata(folder).is_ok_and(|found| found.permissions().mode() & 0o3000 == 0) {
+            let _ = fs::set_permissions(folder, Permissions::from_mode(0o700));
+        }
         let storage = FileStorage::open(folder)
             .with_context(|| format!("can't use the data folder {}", folder.display()))?;
         let mut storage: Arc<dyn Storage> = Arc::new(storage);
