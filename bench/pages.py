@@ -21,8 +21,8 @@ def connect(address: str) -> http.client.HTTPConnection:
     return http.client.HTTPConnection(host, int(port), timeout=20)
 
 
-def get(connection: http.client.HTTPConnection, path: str, etag: str = "") -> str:
-    connection.request("GET", path, headers={"If-None-Match": etag})
+def get(connection: http.client.HTTPConnection, token: str, path: str, etag: str = "") -> str:
+    connection.request("GET", path, headers={"Authorization": token, "If-None-Match": etag})
     answer = connection.getresponse()
     answer.read()
     return answer.getheader("ETag") or ""
@@ -60,6 +60,7 @@ class Pages:
         out = self.bench.work / "out-pages"
         with self.bench.cluster(3) as cluster:
             self.addresses = [member["http_addr"] for member in cluster.json("nodes")["members"]]
+            self.token = f"Bearer {cluster.json('init', 'token', 'pages', '--role', 'reader')['token']}"
             cluster.json("events", "start")
             publisher = subprocess.Popen(
                 cluster.command("events", "publish", "--rate", "200", "--for", "1h"),
@@ -80,7 +81,7 @@ class Pages:
     def wait_for_windows(self):
         connection = connect(self.addresses[0])
         while True:
-            connection.request("GET", "/data")
+            connection.request("GET", "/data", headers={"Authorization": self.token})
             if json.loads(connection.getresponse().read()).get("windows"):
                 return
             time.sleep(0.2)
@@ -89,7 +90,7 @@ class Pages:
         connection, etags = connect(self.addresses[number % len(self.addresses)]), {}
         while not stop.is_set():
             for path in PATHS:
-                etags[path] = get(connection, path, etags.get(path, ""))
+                etags[path] = get(connection, self.token, path, etags.get(path, ""))
             stop.wait(1)
 
     def cost(self, job):
@@ -110,7 +111,7 @@ class Pages:
             while not stop.is_set():
                 for path, times in taken.items():
                     began = time.perf_counter()
-                    get(connection, path)
+                    get(connection, self.token, path)
                     times.append((time.perf_counter() - began) * 1000)
                 time.sleep(0.02)
 
@@ -126,7 +127,7 @@ class Pages:
         """Readers that take nothing yet: what each of them costs the node, and that all get rows then."""
         host, port = self.addresses[0].split(":")
         request = ("GET /api/v1/streams/events/analytics.window?after=latest&brief=true HTTP/1.1\r\n"
-                   "Host: localhost\r\nAccept: text/event-stream\r\n\r\n").encode()
+                   f"Host: localhost\r\nAuthorization: {self.token}\r\nAccept: text/event-stream\r\n\r\n").encode()
         before, sockets = resident(cluster.pids()[0]), []
         for _ in range(READERS):
             sockets.append(socket.create_connection((host, int(port)), timeout=20))

@@ -143,6 +143,7 @@ def save(picture: bytes, file: Path):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--page", required=True, help="address of a live page, such as 127.0.0.1:5000")
+    parser.add_argument("--token", required=True, help="a reader's token")
     parser.add_argument("--job", help="the job to show; it uploads. Without it, only the meter is shown")
     parser.add_argument("--done", help="the job whose receipt to show")
     parser.add_argument("--windows", type=int, help="least number of windows to show")
@@ -159,6 +160,8 @@ def main():
     views["events"] = ("usage/hourly", USAGE)
     browser = Browser(given.folder)
     try:
+        browser.post("/url", {"url": f"http://{given.page}/#token={given.token}"})
+        browser.wait_until("!location.href.includes('token')")
         for view, (place, conditions) in views.items():
             browser.post("/url", {"url": "about:blank"})
             browser.post("/url", {"url": f"http://{given.page}/#{place}"})

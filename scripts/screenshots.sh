@@ -94,7 +94,7 @@ member() {
 closed() {
     local page
     for page in "${pages[@]}"; do
-        if curl -fs --max-time 2 "http://$page/data" >"$work/data"; then
+        if curl -fs --max-time 2 -H "Authorization: Bearer $token" "http://$page/data" >"$work/data"; then
             # The newest window stands there twice.
             echo $(($(grep -o '"window_start"' "$work/data" | wc -l) - 1))
             return
@@ -138,6 +138,7 @@ heading 'Start five nodes'
 show local up --dir "$cluster" --nodes 5
 mapfile -t pages < <("$bin/cortado" nodes --json | sed -n 's/.*"http_addr": "\(.*\)".*/\1/p')
 [[ ${#pages[@]} -eq 5 ]] || fail "${#pages[@]} of 5 nodes have a page"
+token=$("$bin/cortado" init token page --role reader 2>/dev/null)
 
 heading 'Fill a meter with a month of made-up events'
 "$bin/cortado" sql <<'END'
@@ -156,7 +157,7 @@ WHERE strftime(time, '%u') < '6' OR n % 5 < 2;
 END
 mkdir -p "$out" "$work/browser"
 if $only_meter; then
-    python3 scripts/screenshots.py --page "${pages[0]}" --out "$out" --folder "$work/browser" &
+    python3 scripts/screenshots.py --page "${pages[0]}" --token "$token" --out "$out" --folder "$work/browser" &
     pids+=("$!")
     wait "$!"
     exit
@@ -196,7 +197,7 @@ echo "$(uploaded "$job") % are uploaded"
 
 heading 'Take the pictures'
 # In the background, so that a signal is handled at once.
-python3 scripts/screenshots.py --page "${pages[0]}" --job "$job" --done "$done_job" \
+python3 scripts/screenshots.py --page "${pages[0]}" --token "$token" --job "$job" --done "$done_job" \
     --windows $((windows < 100 ? windows : 100)) --out "$out" --folder "$work/browser" &
 pids+=("$!")
 wait "$!"

@@ -1,7 +1,8 @@
 # Prometheus reads /metrics of five nodes. Check this file with: promtool check config prometheus.yml
 #
-# A node answers over HTTP to programs on its own machine, unless its configuration has
-# `http_readers = "everyone"` and an `http_bind` that others reach. It refuses names that it does not
+# Without a token, a node gives its metrics only to its own machine, and calls each stream by its id. With a
+# reader's token (`authorization: { credentials_file: FILE }`) it names them, and answers other machines, too,
+# if they reach its `http_bind`. It refuses names that it does not
 # know (status 421): give its address, its own name, or a name in `http_hosts`.
 
 global:

@@ -503,6 +503,7 @@ fn http_config(settings: &Settings) -> anyhow::Result<cortado_http::Config> {
         http_port: settings.http_port,
         pg_port: settings.pg_port,
         readers: settings.http_readers,
+        is_published_on_loopback: settings.http_advertise.is_some_and(|at| at.ip().is_loopback()),
         hosts,
         origins: settings.http_origins.clone(),
         events_bytes: usize::from(settings.http_events_mib) << 20,

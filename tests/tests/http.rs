@@ -115,7 +115,6 @@ fn a_page_of_a_listed_origin_sends_sql_with_a_token_and_nothing_else() {
     for (origin, method, path, header, status, is_readable) in [
         (SHOP, "OPTIONS", "sql", asks, 204, true),
         (SHOP, "POST", "sql", shown, 200, true),
-        // A program on this machine would need no token.
         (SHOP, "POST", "sql", ("Accept", "*/*"), 401, true),
         (SHOP, "GET", "nodes", shown, 200, false),
         (SHOP, "PUT", "datasets/d/d.csv", shown, 403, false),
@@ -132,6 +131,50 @@ fn a_page_of_a_listed_origin_sends_sql_with_a_token_and_nothing_else() {
     }
 }
 
+/// Every user of the host connects from loopback, and so does everyone behind a proxy on it.
+#[test]
+fn without_a_token_the_host_gets_the_status_and_neither_data_nor_names() {
+    let cluster = Cluster::up(1);
+    let sql = "CREATE STREAM payroll (id text PRIMARY KEY, time timestamp DEFAULT now(), person text, cents bigint);
+               CREATE MATERIALIZED VIEW wages AS SELECT person, sum(cents) AS cents FROM payroll GROUP BY ALL;
+               INSERT INTO payroll (id, person, cents) VALUES ('a', 'ann', 910)";
+    cluster.cortado(&["sql", sql]).run().ok();
+    let http = cluster.http("node-1");
+    let job = http.get("/api/v1/streams").json()[0]["job"].as_str().unwrap().to_owned();
+    let ask = |method: &str, path: &str| http.send(method, path, &[], b"");
+    let open = ["/healthz", "/readyz", "/version", "/metrics", "/api/v1/nodes"];
+    let description = ask("GET", "/api/v1/openapi.json").json();
+    for (route, methods) in description["paths"].as_object().unwrap() {
+        let path = route.replace("{name}", "payroll").replace("{id}", &job);
+        let path = path.replace("{output}", "wages").replace(['{', '}', '*'], "");
+        for method in methods.as_object().unwrap().keys().filter(|method| *method != "options") {
+            let answer = ask(&method.to_uppercase(), &path);
+            let is_open = open.contains(&&*path) || path == "/api/v1/openapi.json";
+            assert_eq!(answer.status, if is_open { 200 } else { 401 }, "{method} {path}");
+            assert!(!answer.body.contains("payroll"), "{method} {path}: {}", answer.body);
+        }
+    }
+    let counted =
+        |stream: &str| format!("_stream_events{{stream=\"{stream}\",outcome=\"counted\"}} 1");
+    wait_for("the stream's metrics under its id", 20, || {
+        ask("GET", "/metrics").body.contains(&counted(&job)).then_some(())
+    });
+    assert!(http.get("/metrics").body.contains(&counted("payroll")));
+
+    let statuses = |readers: &str| {
+        let file = cluster.node("node-1").path().join("node.toml");
+        let text = std::fs::read_to_string(&file).unwrap();
+        let others = text.lines().filter(|line| !line.starts_with("http_readers"));
+        std::fs::write(&file, Vec::from_iter(others).join("\n")).unwrap();
+        cluster.set(&format!("http_readers = '{readers}'"));
+        let http = cluster.http("node-1");
+        ["/", "/healthz", "/metrics", "/api/v1/streams/payroll/wages"]
+            .map(|path| http.send("GET", path, &[], b"").status)
+    };
+    assert_eq!(statuses("tokens"), [200, 200, 401, 401]);
+    assert_eq!(statuses("local"), [200; 4]);
+}
+
 /// An open page continues to read from a node that was restarted, although that node does not know its
 /// peers yet.
 #[test]
@@ -141,7 +184,7 @@ fn a_node_that_has_just_started_answers_pages_of_its_peers() {
     let origin = format!("http://{}", other.addr());
     cluster.kill("node-1");
     let first = |_: &_| {
-        wait_for("the first answer", 30, || http.try_get("/api/v1/log", &[("Origin", &*origin)]))
+        wait_for("the first answer", 30, || http.try_get("/version", &[("Origin", &*origin)]))
     };
     let ((), answer) = alongside(first, || cluster.start("node-1"));
     assert_eq!(answer.header("access-control-allow-origin"), Some(&*origin));

@@ -24,10 +24,12 @@ fn a_node_with_1024_files_refuses_readers_and_goes_on_storing() {
     let metrics = http.get("/metrics").body;
     assert!(metrics.contains("\nprocess_max_fds 1024"), "{metrics}");
     assert!(metrics.contains("\ncortado_http_connections_limit 256"), "{metrics}");
+    let request = format!(
+        "GET {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {}\r\nAccept: text/event-stream\r\n\r\n",
+        http.reader()
+    );
     drop(http);
 
-    let request =
-        format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n");
     let mut readers = Vec::new();
     for _ in 0..READERS {
         let mut stream = TcpStream::connect(address).unwrap();

@@ -127,10 +127,7 @@ fn a_stream_that_only_an_absent_member_has_is_neither_denied_nor_made_again() {
             .run()
             .exits(5, &[]);
     }
-    assert_eq!(
-        cluster.http("node-3").send("GET", "/api/v1/streams/s/status", &[], b"").status,
-        503
-    );
+    assert_eq!(cluster.http("node-3").get("/api/v1/streams/s/status").status, 503);
     let _ = cluster.cortado(&["forget", "node-1"]).run().exits(0, &["the last copy"]);
 }
 

@@ -112,7 +112,7 @@ fn each_request_takes_its_role() {
         .exits(2, &["has no authority"]);
 }
 
-/// The same over HTTP, by tokens: reading from here takes none, what changes something does.
+/// The same over HTTP, by tokens.
 #[test]
 fn over_http_tokens_have_roles() {
     let (cluster, coffee) = (Cluster::up(3), small());

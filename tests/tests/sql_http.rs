@@ -211,7 +211,8 @@ fn a_caller_reads_only_its_own_files_and_tables(cluster: Cluster) {
     assert_eq!(status(&[], "SELECT 1"), 401);
     assert_eq!(status(&[], "DESCRIBE 'alice/may/sales.csv'"), 401);
     for (origin, expected) in [("http://node-1:81", 200), ("http://node-1:82", 403)] {
-        assert_eq!(status(&[("Host", "node-1:81"), ("Origin", origin)], "SHOW TABLES"), expected);
+        let headers = [("Host", "node-1:81"), ("Origin", origin), ("Authorization", &rita.token)];
+        assert_eq!(status(&headers, "SHOW TABLES"), expected);
     }
 }
 

@@ -74,6 +74,6 @@ fn a_node_escapes_the_lines_of_its_log() {
     let cluster = Cluster::up(1);
     // The node logs the path of a request that is to change something.
     let answer = cluster.http("node-1").send("POST", "/hostile\u{9b}2J\u{202e}z", &[], b"");
-    assert_eq!(answer.status, 404);
+    assert_eq!(answer.status, 401);
     assert_harmless(&cluster.await_line("node-1", "/hostile"));
 }

@@ -205,7 +205,16 @@ impl StreamCoordinator for Streams {
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.windows.counted_by_part(&stream.plan);
             let (close_latency, overdue) = (stream.rounds.took(), stream.rounds.overdue(facts.now));
-            Some(StreamMetrics { name, owner, status, dead, parts, close_latency, overdue })
+            Some(StreamMetrics {
+                name,
+                job: *job,
+                owner,
+                status,
+                dead,
+                parts,
+                close_latency,
+                overdue,
+            })
         };
         known.filter_map(metrics).collect()
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::topology::Tolerance;
@@ -43,6 +44,8 @@ pub struct Metrics {
 pub struct StreamMetrics {
     /// The stream's name.
     pub name: String,
+    /// Its job.
+    pub job: JobId,
     /// The client that has started it.
     pub owner: String,
     /// Its status.

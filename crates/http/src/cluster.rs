@@ -25,7 +25,7 @@ use crate::site::Site;
 const LONGEST_WAIT: u8 = 5;
 
 /// The members, as this node sees them.
-#[utoipa::path(get, path = "/api/v1/nodes", tag = "cluster", responses(
+#[utoipa::path(get, path = "/api/v1/nodes", tag = "cluster", security((), ("token" = [])), responses(
     (status = 200, body = Cluster),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
@@ -137,7 +137,7 @@ pub(crate) async fn log(
 }
 
 /// Whether the process lives. It does not depend on anything else.
-#[utoipa::path(get, path = "/healthz", tag = "node", responses(
+#[utoipa::path(get, path = "/healthz", tag = "node", security((), ("token" = [])), responses(
     (status = 200, body = String, content_type = "text/plain"),
 ))]
 pub(crate) async fn alive() -> &'static str {
@@ -145,7 +145,7 @@ pub(crate) async fn alive() -> &'static str {
 }
 
 /// Whether this node serves, or why not: its loop turns and its disk takes writes.
-#[utoipa::path(get, path = "/readyz", tag = "node", responses(
+#[utoipa::path(get, path = "/readyz", tag = "node", security((), ("token" = [])), responses(
     (status = 200, body = String, content_type = "text/plain"),
     (status = 503, body = String, content_type = "text/plain"),
 ))]
@@ -166,7 +166,7 @@ pub(crate) struct Version {
 }
 
 /// The version of this node.
-#[utoipa::path(get, path = "/version", tag = "node", responses((status = 200, body = Version)))]
+#[utoipa::path(get, path = "/version", tag = "node", security((), ("token" = [])), responses((status = 200, body = Version)))]
 pub(crate) async fn version(State(site): State<Arc<Site>>, headers: HeaderMap) -> Response {
     let version = Version {
         version: env!("CARGO_PKG_VERSION"),

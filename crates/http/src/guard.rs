@@ -25,9 +25,14 @@ use data_encoding::BASE64;
 
 use crate::answer::Refused;
 use crate::body::drop_meanwhile;
-use crate::node::Readers;
+use crate::node::{Config, Readers};
 use crate::products::{Product, is_of_stripe, refuse_at};
 use crate::site::{Shown, Site};
+
+/// The health of the process, for programs that can't keep a secret.
+const PROBES: [&str; 2] = ["/healthz", "/readyz"];
+/// What tells of the nodes, and shows neither data nor the names of streams, tables or clients.
+const STATUS: [&str; 4] = ["/metrics", "/version", "/api/v1/nodes", "/api/v1/openapi.json"];
 
 /// The web page for which a browser sends a request.
 #[derive(Clone, Copy, PartialEq)]
@@ -125,10 +130,9 @@ fn check(
                        node's configuration may send SQL";
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
     }
-    let reader = || (Caller::new("", Role::Reader), Shown::default());
     // A browser's question before a page shows a token has none.
     if request.method() == Method::OPTIONS {
-        return Ok(reader());
+        return Ok((nobody(), Shown::default()));
     }
     if headers.contains_key(AUTHORIZATION) {
         let (caller, token) = holder(site, request)?;
@@ -139,59 +143,54 @@ fn check(
         check_member(&caller, &token, request.uri().path())?;
         return Ok((caller, token));
     }
-    // The browser may run on this node's machine, where programs need no token.
+    // The browser may run on this node's machine, where `http_readers` may ask for no token.
     if page == Some(Page::Listed) {
         let message = "a page of another site needs a token: send `Authorization: Bearer TOKEN`";
         return Err(Refused::new(StatusCode::UNAUTHORIZED, message));
     }
-    let path = request.uri().path();
-    let is_page = path == "/" || path.starts_with("/page/");
-    let is_here = from.to_canonical().is_loopback();
-    let is_free = match site.config.readers {
-        Readers::Everyone => true,
-        Readers::Local => is_here,
-        Readers::Tokens => false,
-    };
-    // These paths report the health of the process to programs that can't keep a secret.
-    let is_probe = is_here && ["/healthz", "/readyz"].contains(&path);
-    if is_free || is_page || is_probe {
-        return Ok(reader());
-    }
-    let who = match site.config.readers {
-        Readers::Tokens => "nobody reads from this node without a token",
-        Readers::Local | Readers::Everyone => {
-            "only programs on this node's own machine read without a token"
-        }
-    };
-    let message = format!(
-        "{who}: send `Authorization: Bearer TOKEN` (`cortado init token` makes one); http_readers in the \
-         node's configuration says who needs none"
-    );
-    Err(Refused::new(StatusCode::UNAUTHORIZED, message))
+    let caller = without_token(&site.config, from, request.uri().path()).ok_or_else(|| {
+        let message = "this takes a token: send `Authorization: Bearer TOKEN`; `cortado init token NAME --role \
+                       reader` makes one that reads";
+        Refused::new(StatusCode::UNAUTHORIZED, message)
+    })?;
+    Ok((caller, Shown::default()))
 }
 
-/// Keeps members to the paths that look at grants, and to what the page needs to find a node.
+/// A caller without any right.
+fn nobody() -> Caller {
+    Caller::new("", Role::Member)
+}
+
+/// Who sends a request that shows no token; `None` if its path takes one.
+fn without_token(config: &Config, from: IpAddr, path: &str) -> Option<Caller> {
+    let is_here = from.to_canonical().is_loopback();
+    let is_of_host = is_here || config.is_published_on_loopback;
+    let is_open = match config.readers {
+        Readers::Everyone => return Some(Caller::new("", Role::Reader)),
+        Readers::Local if is_here => return Some(Caller::new("", Role::Reader)),
+        Readers::Local => false,
+        Readers::Status => is_of_host && (PROBES.contains(&path) || STATUS.contains(&path)),
+        Readers::Tokens => is_here && PROBES.contains(&path),
+    };
+    (is_open || is_of_page(path)).then(nobody)
+}
+
+fn is_of_page(path: &str) -> bool {
+    path == "/" || path.starts_with("/page/")
+}
+
+/// Keeps members to the paths that look at grants, and to those that show no data.
 fn check_member(caller: &Caller, token: &Shown, path: &str) -> Result<(), Refused> {
-    const PATHS: [&str; 10] = [
-        "/",
-        "/data",
-        "/healthz",
-        "/readyz",
-        "/version",
-        "/api/v1/nodes",
-        "/api/v1/openapi.json",
-        "/api/v1/sql",
-        "/api/v1/streams",
-        "/api/v1/tokens",
-    ];
+    const GRANTED: [&str; 4] = ["/data", "/api/v1/sql", "/api/v1/streams", "/api/v1/tokens"];
     if token.claim.is_some() && path != "/api/v1/sql" {
         return Err(Refused::new(
             StatusCode::FORBIDDEN,
             "a derived token only queries, by POST /api/v1/sql",
         ));
     }
-    let is_open = PATHS.contains(&path)
-        || ["/api/v1/streams/", "/page/"].iter().any(|start| path.starts_with(start));
+    let is_open = [&PROBES[..], &STATUS, &GRANTED].iter().any(|paths| paths.contains(&path))
+        || path.starts_with("/api/v1/streams/")
+        || is_of_page(path);
     if caller.role == Role::Member && !is_open {
         caller.may(Right::Look)?;
     }

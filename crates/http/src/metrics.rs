@@ -25,7 +25,7 @@ const TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; c
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The metrics of this node, for Prometheus.
-#[utoipa::path(get, path = "/metrics", tag = "node", responses(
+#[utoipa::path(get, path = "/metrics", tag = "node", security((), ("token" = [])), responses(
     (status = 200, body = String, content_type = "text/plain"),
 ))]
 pub(crate) async fn metrics(

@@ -32,8 +32,11 @@ pub struct Config {
     pub http_port: Option<u16>,
     /// The PostgreSQL port.
     pub pg_port: Option<u16>,
-    /// Who may read.
+    /// Who may read without a token.
     pub readers: Readers,
+    /// Whether the port is published on its host's loopback, as a container's is. Requests of that host then come from
+    /// another address.
+    pub is_published_on_loopback: bool,
     /// Names under which this node is asked.
     pub hosts: Vec<String>,
     /// Origins whose web pages may send SQL with a token.
@@ -52,11 +55,14 @@ pub struct Config {
     pub certificate: Option<Arc<Certificate>>,
 }
 
-/// The readers over HTTP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+/// Who reads over HTTP without a token.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Readers {
-    /// Everyone with a token, also on this machine.
+    /// Nobody. Programs on this machine get the node's health, its metrics and the members.
+    #[default]
+    Status,
+    /// Nobody, and programs on this machine get only the node's health.
     Tokens,
     /// Programs on this machine.
     Local,

@@ -17,6 +17,7 @@ use crate::{cluster, data, derived, jobs, metrics, publish, streams};
 #[openapi(
     info(title = "Cortado", description = "What a node answers over HTTP."),
     modifiers(&Tokens),
+    security(("token" = [])),
     paths(
         cluster::nodes,
         cluster::ring,
@@ -71,7 +72,7 @@ impl Modify for Tokens {
 }
 
 /// This description.
-#[utoipa::path(get, path = "/api/v1/openapi.json", tag = "node", responses(
+#[utoipa::path(get, path = "/api/v1/openapi.json", tag = "node", security((), ("token" = [])), responses(
     (status = 200, body = Object),
 ))]
 pub(crate) async fn document(headers: HeaderMap) -> Response {

@@ -103,10 +103,8 @@ async fn gather<'a>(monitor: &'a NodeMonitor, caller: &Caller) -> Metrics<'a> {
         );
         if let Some(snapshot) = snapshot {
             core_metrics(&snapshot, &mut sheet);
-            for metrics in
-                snapshot.metrics.streams.iter().filter(|stream| caller.sees(&stream.owner))
-            {
-                stream(metrics, &mut sheet);
+            for metrics in &snapshot.metrics.streams {
+                stream(metrics, caller.sees(&metrics.owner), &mut sheet);
             }
         }
     }

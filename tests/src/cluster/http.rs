@@ -2,14 +2,22 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value;
+use ureq::RequestBuilder;
+use ureq::typestate::WithoutBody;
 
-use super::{Cluster, wait_for};
+use super::{Cluster, Cortado, wait_for};
 
 /// Longest time for an answer, and for the next line of one that goes on.
 const PATIENCE: Duration = Duration::from_secs(20);
+
+/// The paths that the host gets in full without a token.
+const OPEN: [&str; 6] =
+    ["/", "/healthz", "/readyz", "/version", "/api/v1/nodes", "/api/v1/openapi.json"];
 
 /// An answer.
 #[derive(Debug)]
@@ -53,10 +61,26 @@ impl Answer {
 /// A server-sent event: its id and its data.
 pub type Sent = (String, String);
 
-/// Asks one node.
+/// Asks one node. [`Http::get`], [`Http::events`] and their kin show a reader's token, unless they are given another one.
+/// [`Http::send`] shows only what it is given.
 pub struct Http {
     agent: ureq::Agent,
     addr: SocketAddr,
+    /// The cluster's folder, whose admin makes that token when it is first needed.
+    dir: Option<PathBuf>,
+    reader: OnceLock<String>,
+}
+
+/// The token of a reader in the cluster with this folder. It is made once, and kept in the folder.
+fn reader_of(dir: &Path) -> String {
+    static MAKING: Mutex<()> = Mutex::new(());
+    let _alone = MAKING.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = dir.join("test-reader.token");
+    std::fs::read_to_string(&file).unwrap_or_else(|_| {
+        let made = Cortado::at(dir, &["init", "token", "onlooker", "--role", "reader"]).run().ok();
+        std::fs::write(&file, made.stdout.trim()).expect("the folder can be written");
+        made.stdout.trim().to_owned()
+    })
 }
 
 impl Cluster {
@@ -81,17 +105,45 @@ impl Cluster {
     /// If it has no port for that.
     #[must_use]
     pub fn http(&self, node: &str) -> Http {
-        Http::at(self.node(node).http_addr().expect("a node answers over HTTP"))
+        let addr = self.node(node).http_addr().expect("a node answers over HTTP");
+        Http { dir: Some(self.dir()), ..Http::at(addr) }
     }
 }
 
 impl Http {
-    /// Asks the node that listens there.
+    /// Asks the node that listens there, without a token of its own.
     #[must_use]
     pub fn at(addr: SocketAddr) -> Self {
         let config = ureq::Agent::config_builder().http_status_as_error(false);
         let config = config.timeout_connect(Some(PATIENCE)).timeout_recv_response(Some(PATIENCE));
-        Self { agent: config.build().into(), addr }
+        Self { agent: config.build().into(), addr, dir: None, reader: OnceLock::new() }
+    }
+
+    /// A reader's token, as a header. The node knows it, if it answers.
+    ///
+    /// # Panics
+    /// Unless this comes from [`Cluster::http`].
+    #[must_use]
+    pub fn reader(&self) -> &str {
+        self.reader.get_or_init(|| {
+            let dir = self.dir.as_ref().expect("the cluster is known");
+            let token = format!("Bearer {}", reader_of(dir));
+            wait_for("the reader's token to be known", 20, || {
+                let answer = self.try_get("/version", &[("Authorization", &token)]);
+                answer.is_none_or(|answer| ![401, 503].contains(&answer.status)).then_some(())
+            });
+            token
+        })
+    }
+
+    /// A request to get a path.
+    fn getting(&self, path: &str, headers: &[(&str, &str)]) -> RequestBuilder<WithoutBody> {
+        let mut request = self.agent.get(format!("http://{}{path}", self.addr));
+        let has_token = headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+        if self.dir.is_some() && !has_token && !OPEN.contains(&path) {
+            request = request.header("Authorization", self.reader());
+        }
+        headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))
     }
 
     /// Where the node listens.
@@ -103,11 +155,7 @@ impl Http {
     /// Gets a path; `None` if the node does not answer.
     #[must_use]
     pub fn try_get(&self, path: &str, headers: &[(&str, &str)]) -> Option<Answer> {
-        let mut request = self.agent.get(format!("http://{}{path}", self.addr));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        read(request.call().ok()?)
+        read(self.getting(path, headers).call().ok()?)
     }
 
     /// Asks with another method, a body, and a token.
@@ -168,11 +216,7 @@ impl Http {
         path: &str,
         headers: &[(&str, &str)],
     ) -> impl Iterator<Item = Sent> + use<> {
-        let mut request = self.agent.get(format!("http://{}{path}", self.addr));
-        request = request.header("Accept", "text/event-stream");
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
+        let request = self.getting(path, headers).header("Accept", "text/event-stream");
         let response = request.call().expect("the node answers");
         assert_eq!(response.status().as_u16(), 200);
         assert_eq!(response.headers()["content-type"], "text/event-stream");

@@ -111,12 +111,14 @@ fn a_snapshot_and_a_kept_result_show_no_more_than_their_sources() {
         ["result.csv", "receipt.json"].map(|file| format!("jobs/{job}/results/{file}"));
     assert_eq!(team.meter.send("GET", &rows, "").body, "cents\n7\n");
     team.meter.token.clear();
+    team.meter.cluster.set("http_readers = 'local'");
     assert_eq!([rows, receipt].map(|path| team.meter.send("GET", &path, "").status), [401, 200]);
 }
 
 #[test]
 fn a_reader_without_a_token_is_refused_within_little_memory() {
-    let mut meter = Meter::up(1, &[&usage("retention = '4000d'"), HOURLY]);
+    let cluster = Cluster::up_with(1, "http_readers = 'local'");
+    let mut meter = Meter::on(cluster, &[&usage("retention = '4000d'"), HOURLY]);
     meter.post(&[prompt(1, "11-30T21:05", "acme", 5)]);
     let token = std::mem::take(&mut meter.token);
     let (long, copies) = ("repeat(repeat('x', 1000), 30000 + calls)", ["a"; 100].join(", "));

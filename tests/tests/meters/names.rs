@@ -45,7 +45,7 @@ fn the_object_of_another_owner_never_answers_for_the_callers_own(cluster: Cluste
     meter.csv("INSERT INTO \"eve:usage\" VALUES (2); DROP TABLE \"eve:prices\"");
     assert_eq!((meter.rows(&total("usage")), meter.csv("SHOW TABLES").len()), (json!([[3]]), 2));
 
-    meter.token = String::new();
+    meter.token = meter.cluster.token("onlooker", "reader");
     assert_eq!(meter.rows(&total("totals")), json!([[77]]));
     meter.token = meter.cluster.token("bob", "reader");
     assert_eq!(meter.rows(&total("totals")), json!([[5]]));

@@ -199,15 +199,15 @@ fn clients_have_their_own_names_and_readers_query_only_views(cluster: Cluster) {
     meter.token = meter.cluster.token("bob", "client");
     assert_eq!((meter.ask(of_alice).status, meter.rows("SHOW VIEWS")), (400, json!([])));
 
-    for (token, refusal) in [(meter.cluster.token("page", "reader"), 403), (String::new(), 401)] {
-        meter.token = token;
-        assert_eq!([meter.rows(total), meter.rows(of_alice)], [json!([[127]]), json!([[5]])]);
-        assert_eq!(meter.rows("SHOW VIEWS")[0][0], "Alice:hourly");
-        for statement in
-            ["FROM usage", "DROP MATERIALIZED VIEW hourly", "ALTER STREAM usage DROP COLUMN price"]
-        {
-            assert_eq!(meter.ask(statement).status, refusal, "{statement}");
-        }
+    meter.token = String::new();
+    assert_eq!(meter.ask(total).status, 401);
+    meter.token = meter.cluster.token("page", "reader");
+    assert_eq!([meter.rows(total), meter.rows(of_alice)], [json!([[127]]), json!([[5]])]);
+    assert_eq!(meter.rows("SHOW VIEWS")[0][0], "Alice:hourly");
+    for statement in
+        ["FROM usage", "DROP MATERIALIZED VIEW hourly", "ALTER STREAM usage DROP COLUMN price"]
+    {
+        assert_eq!(meter.ask(statement).status, 403, "{statement}");
     }
     meter.token = admin;
     meter.rows("DROP STREAM \"Alice:usage\" CASCADE");

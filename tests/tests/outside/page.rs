@@ -4,7 +4,7 @@ mod usage;
 
 use serde_json::json;
 use tests::browser::Browser;
-use tests::cluster::{Cluster, Coffee, Shape, case_line, job_id, short_windows, wait_for};
+use tests::cluster::{Cluster, Coffee, Http, Shape, case_line, job_id, short_windows, wait_for};
 use tests::packages::Python;
 
 /// Remembers all states that elements of the page have had, as `attribute value state`.
@@ -25,11 +25,12 @@ const OBSERVE: &str = "
     document.querySelectorAll('*').forEach(note);";
 
 /// The console has neither errors nor violations of the policy. Failed requests to a killed node are no
-/// error of the page.
+/// error of the page, nor is it that a reader has no datasets.
 fn check_console(browser: &Browser) {
     let lines = browser.console();
     let wrong = |line: &&String| !line.contains("net::ERR_") && !line.starts_with("\"INFO\"");
-    let wrong: Vec<_> = lines.iter().filter(wrong).collect();
+    let of_datasets = |line: &&String| line.contains("/api/v1/datasets ") && line.contains("403");
+    let wrong: Vec<_> = lines.iter().filter(wrong).filter(|line| !of_datasets(line)).collect();
     assert!(wrong.is_empty(), "{wrong:?}");
 }
 
@@ -82,6 +83,15 @@ fn choose(browser: &Browser, id: &str, value: &str) {
     ));
 }
 
+/// Gives the tab a reader's token by the address, and then loads the page anew at a place.
+fn open(browser: &Browser, http: &Http, place: &str) {
+    let (page, token) = (format!("http://{}/", http.addr()), &http.reader()["Bearer ".len()..]);
+    browser.open(&format!("{page}#token={token}"));
+    browser.wait_until("the token to leave the address", 20, "!location.href.includes('token')");
+    browser.open("about:blank");
+    browser.open(&format!("{page}{place}"));
+}
+
 fn sign_in(browser: &Browser, token: &str) {
     choose(browser, "token", token);
     let _ = browser.run("document.getElementById('token-form').requestSubmit()");
@@ -95,7 +105,7 @@ fn saw(state: &str) -> String {
 fn the_page_denies_streams_and_jobs_only_after_an_answer() {
     let cluster = Cluster::up(1);
     let Some(browser) = Browser::start(&cluster) else { return };
-    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    open(&browser, &cluster.http("node-1"), "");
     browser.wait_until("the node", 20, "document.querySelector('[data-node]') !== null");
     for (tab, denial) in [("events", "No stream yet"), ("jobs", "No jobs yet")] {
         let denies = format!("document.body.innerText.includes('{denial}')");
@@ -116,7 +126,7 @@ fn the_page_denies_streams_and_jobs_only_after_an_answer() {
 fn a_node_is_seen_down_and_revived_and_a_job_done() {
     let cluster = Cluster::up_reviving(3);
     let Some(browser) = Browser::start(&cluster) else { return };
-    browser.open(&format!("http://{}/", cluster.http("node-1").addr()));
+    open(&browser, &cluster.http("node-1"), "");
     let alive = "document.querySelectorAll('[data-node][data-state=alive]').length === 3";
     browser.wait_until("three nodes", 20, alive);
     let _ = browser.run(OBSERVE);
@@ -153,7 +163,7 @@ fn the_page_shows_the_rebalancing() {
     let (coffee, job) = (Coffee::new(Shape::MIDDLE), job_id(1));
     let upload = cluster.run_coffee(coffee.dir(), &job, "out").gate(coffee.dir(), 95).spawn();
     cluster.await_upload(&job, 60);
-    browser.open(&format!("http://{}/", cluster.http("node-3").addr()));
+    open(&browser, &cluster.http("node-3"), "");
     browser.wait_until(
         "the ring",
         20,
@@ -184,7 +194,7 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     let job = cluster.start_stream(&short_windows());
     let coordinator = cluster.coordinator(&job);
     let entry_node = cluster.others(&coordinator)[0].clone();
-    browser.open(&format!("http://{}/#events", cluster.http(&entry_node).addr()));
+    open(&browser, &cluster.http(&entry_node), "#events");
     // Two events in each window of half a second, then forty in one, and one that is not valid.
     let calm = (0..60).map(|n| case_line(n, n * 250, "norte"));
     let burst = (0..40).map(|n| case_line(1_000 + n, 15_000 + n, "norte"));
@@ -226,7 +236,7 @@ fn windows_are_what_was_published_and_the_page_outlives_its_node() {
     check_console(&browser);
 }
 
-/// Where reading takes a token, the page asks for one, and shows everything with it, also live rows, until it
+/// Without a token, the page asks for one, and shows everything with it, also live rows, until it
 /// is revoked.
 #[test]
 fn a_page_asks_for_a_token_and_shows_all_with_it() {
@@ -235,16 +245,10 @@ fn a_page_asks_for_a_token_and_shows_all_with_it() {
     let made = cluster.cortado(&["init", "token", "rita", "--role", "reader"]).run().ok();
     let token = made.stdout.trim();
     cluster.start_stream(&short_windows());
-    cluster.configure("node-1", "http_readers = \"tokens\"");
-    cluster.kill("node-1");
-    cluster.start("node-1");
-    cluster.await_members();
-    let http = cluster.http("node-1");
-    assert_eq!(http.get("/api/v1/nodes").status, 401);
-    assert_eq!(http.get("/healthz").status, 200);
-    browser.open(&format!("http://{}/#events", http.addr()));
+    browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
     let asks = "!document.getElementById('token-form').hidden";
     browser.wait_until("the page to ask", 20, asks);
+    shows(&browser, "#banner", "Without a token, this page shows only the members.");
     sign_in(&browser, "cortado_00_00");
     let unknown = "document.getElementById('banner')?.textContent.includes('not known here')";
     browser.wait_until("the page to say that this is no token", 20, unknown);
@@ -269,6 +273,8 @@ fn a_page_asks_for_a_token_and_shows_all_with_it() {
 fn an_event_source_gets_the_end_of_a_stream_and_stops_reconnecting() {
     let cluster = Cluster::up(1);
     let Some(browser) = Browser::start(&cluster) else { return };
+    // An EventSource can show no token.
+    cluster.set("http_readers = 'local'");
     cluster.start_stream(&short_windows());
     cluster.publish_plain("a", 0, 1);
     let _ = cluster.json(&["events", "stop"]);
@@ -289,7 +295,7 @@ fn the_page_says_why_a_stream_is_stalled() {
     let Some(browser) = Browser::start(&cluster) else { return };
     cluster.start_stream(&short_windows());
     cluster.publish_plain("a", 0, 60);
-    browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
+    open(&browser, &cluster.http("node-1"), "#events");
     let says = "/stalled for .*stream_quota_mib/.test(document.getElementById('stream-waits')?.textContent)";
     browser.wait_until("the reason", 40, says);
 }
@@ -369,7 +375,7 @@ fn the_disks_are_shown_and_a_slow_answer_is_explained() {
     let Some(browser) = Browser::start(&cluster) else { return };
     cluster.restart_with("node-2", "disk_reserve_mib = 100000000");
     let http = cluster.http("node-1");
-    browser.open(&format!("http://{}/", http.addr()));
+    open(&browser, &http, "");
     shows(
         &browser,
         "#disks th, #disks .reason",
@@ -407,7 +413,7 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     };
     sql("CREATE STREAM events (id text, time timestamp, shop text, paid decimal(9, 2), PRIMARY KEY (id))
          WITH (time = 'time')");
-    browser.open(&format!("http://{}/#events", cluster.http("node-1").addr()));
+    open(&browser, &cluster.http("node-1"), "#events");
     shows("h2", "Totals and charts|Publishers|Dead letters");
     shows("#no-views", "The stream has no view. CREATE MATERIALIZED VIEW makes one.");
 

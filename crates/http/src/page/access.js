@@ -10,7 +10,9 @@ let known = { token: null, kind: 'all' };
 
 export const tokenNow = () => headersOf().Authorization;
 
-export const isMember = () => known.kind !== 'all';
+export const isMember = () => known.kind in TABS;
+/** Whether it shows no token, and the node gives it only the members. */
+export const isStranger = () => known.kind === 'none';
 export const isDerived = () => known.token === tokenNow() && known.kind === 'derived';
 export const mayOpen = (tab) => TABS[known.kind]?.includes(tab) ?? true;
 
@@ -22,10 +24,10 @@ export async function learnAccess(token, isKeptFromNodes) {
   if (token !== tokenNow()) return false;
   if (token === known.token) return true;
   let kind = isKeptFromNodes ? 'derived' : 'all';
-  if (token && !isKeptFromNodes) {
+  if (!isKeptFromNodes) {
     const error = await ask('/api/v1/log?after=0.0').then(() => null, (error) => error);
-    if (error && error.status !== 403) return false;
-    if (error) kind = 'member';
+    if (error && error.status !== (token ? 403 : 401)) return false;
+    if (error) kind = token ? 'member' : 'none';
   }
   known = { token, kind };
   return token === tokenNow();

@@ -1,6 +1,6 @@
 // Starts the page: asks for the cluster once a second, shows the header, and wakes the open view.
 
-import { isDerived, learnAccess, mayOpen, tokenNow } from './access.js';
+import { isDerived, isStranger, learnAccess, mayOpen, tokenNow } from './access.js';
 import { homeName, isAway, isKeptFromNodes, nodes, onBase, whyRefused } from './api.js';
 import { cluster, showCluster } from './cluster.js';
 import { byId, hide, set, soon, text } from './dom.js';
@@ -10,7 +10,7 @@ import { jobs } from './jobs.js';
 import { query } from './query.js';
 import { offerTabs, startTabs } from './tabs.js';
 import { startTheme } from './theme.js';
-import { hasToken, startToken } from './token.js';
+import { hasToken, needToken, startToken } from './token.js';
 import { usage } from './usage.js';
 
 const ROUND_MS = 1000;
@@ -73,6 +73,8 @@ function showBanner(answered) {
     }
     const last = lastMs ? ` What is shown is from ${time(lastMs)}.` : '';
     say = `No node answers; trying again.${last}`;
+  } else if (isStranger() && !hasToken()) {
+    say = 'Without a token, this page shows only the members.';
   } else if (isAway()) {
     say = `${homeName()} does not answer; showing what ${view.answered_by} says`;
     backUntil = Date.now() + 5000;
@@ -101,7 +103,9 @@ async function round() {
     offerTabs(mayOpen);
     // A slow answer must not keep the page from seeing that its node is gone.
     const name = open;
-    if (!asking.has(name)) {
+    if (isStranger()) {
+      needToken();
+    } else if (!asking.has(name)) {
       asking.add(name);
       Promise.resolve(views[name].round(view)).finally(() => asking.delete(name));
     }

@@ -12,6 +12,24 @@ try {
   // Storage may be forbidden: then it is asked for again after a reload.
 }
 
+function keep(value) {
+  token = value;
+  try {
+    sessionStorage.setItem(KEPT, token);
+  } catch {
+    // It then holds until the page is left.
+  }
+}
+
+/** The token of an address that ends in `#token=…`, or null. It leaves the address, so that no link passes it on. */
+function takeFromAddress() {
+  const given = /^#token=([\w.-]*)/.exec(location.hash)?.[1] ?? null;
+  if (given !== null) history.replaceState(null, '', location.pathname + location.search);
+  return given;
+}
+
+keep(takeFromAddress() ?? token);
+
 export const hasToken = () => token !== '';
 
 /** The headers of a request. */
@@ -31,14 +49,9 @@ export function startToken(given) {
   const [field, button] = [byId('token'), byId('token-button')];
   const label = () => text(button, token ? 'Sign out' : 'Sign in');
   const take = (value) => {
-    token = value;
+    keep(value);
     field.value = '';
     isNeeded = false;
-    try {
-      sessionStorage.setItem(KEPT, token);
-    } catch {
-      // It then holds until the page is left.
-    }
     label();
     wantToken(false);
     given();
@@ -47,6 +60,10 @@ export function startToken(given) {
     event.preventDefault();
     // Whatever stands around it when it was copied is no part of it.
     take(field.value.trim().replace(/^Bearer\s+/i, ''));
+  });
+  addEventListener('hashchange', () => {
+    const value = takeFromAddress();
+    if (value !== null) take(value);
   });
   button.addEventListener('click', () => {
     if (token) {

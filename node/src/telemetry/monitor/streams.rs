@@ -6,9 +6,11 @@ use cortado_protocol::stream::{PublisherStatus, StallCause};
 
 use crate::system::clock::unix_ms;
 
-/// Metrics of a stream that this node coordinates.
-pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
-    let StreamMetrics { name, status, dead, parts, close_latency, overdue, owner: _ } = metrics;
+/// Metrics of a stream that this node coordinates. Unless it `is_seen` by the caller, ids and numbers stand for its names, and
+/// no value of an event is shown. So the alerts work without a token.
+pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) {
+    let StreamMetrics { name, job, status, dead, parts, close_latency, overdue, .. } = metrics;
+    let name = if is_seen { name.clone() } else { job.to_string() };
     let with =
         |label: &'static str, value: &str| [("stream", name.clone()), (label, value.to_owned())];
     let events = &status.events;
@@ -28,7 +30,7 @@ pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
         let help = "Dead letters of a stream, by class of their reasons";
         sheet.set("stream_dead_letters", help, &with("reason", reason), *count);
     }
-    for ((output, part), count) in parts {
+    for ((output, part), count) in parts.iter().filter(|_| is_seen) {
         let [stream, output] = with("output", output);
         let labels = [stream, output, ("part", part.clone())];
         let help = "Events that count, by part of a roll-up's rows";
@@ -67,14 +69,15 @@ pub(super) fn stream(metrics: &StreamMetrics, sheet: &mut Sheet) {
     ] {
         sheet.set("stream_publishers", "Publishers of a stream", &with("state", state), count);
     }
-    for webhook in &status.webhooks {
+    for (number, webhook) in (1..).zip(&status.webhooks) {
+        let output = if is_seen { webhook.output.clone() } else { format!("{number}") };
         for (outcome, count) in [
             ("delivered", webhook.delivered),
             ("failed", webhook.failed),
             ("waiting", webhook.waiting),
         ] {
             let [stream, outcome] = with("outcome", outcome);
-            let labels = [stream, ("output", webhook.output.clone()), outcome];
+            let labels = [stream, ("output", output.clone()), outcome];
             sheet.set("stream_webhook_rows", "Rows for webhooks", &labels, count);
         }
     }

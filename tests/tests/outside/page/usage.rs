@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tests::browser::Browser;
 use tests::cluster::Cluster;
 
-use super::{check_access, check_console, choose, click, run_query, shows, sign_in};
+use super::{check_access, check_console, choose, click, open, run_query, shows, sign_in};
 
 const METER: &str = r#"
     CREATE SCHEMA billing;
@@ -31,6 +31,8 @@ impl Billing {
         let cluster = Cluster::up(1);
         let billing = Self { browser: Browser::start(&cluster)?, cluster };
         billing.csv(METER);
+        open(&billing.browser, &billing.cluster.http("node-1"), "");
+        billing.browser.open("about:blank");
         let small = (0..1_200).map(|n| {
             let time = format!("2025-10-{:02}T{:02}:30:00Z", 1 + n % 20, n % 24);
             event(&format!("s{n}"), &time, &json!(format!("c{n}")), n)
