@@ -3,6 +3,7 @@
 mod customers;
 mod doors;
 mod lasting;
+mod owners;
 
 use std::path::PathBuf;
 

@@ -67,7 +67,7 @@ impl Couriers {
             return self.send(out, trip, Bytes::new());
         };
         let (ticket, wanted) = (out.relay_ticket(), Wanted { offset: trip.read.len(), ..block });
-        out.relay(trip.job, Relayed::Read(ticket, trip.caller(), wanted));
+        out.relay(trip.job, Relayed::Read(ticket, trip.caller(Role::Client), wanted));
         self.0.insert(ticket, trip);
     }
 
@@ -100,7 +100,7 @@ impl Couriers {
         let (ticket, Order { head, number, .. }) = (out.relay_ticket(), &trip.order);
         let header =
             BatchHeader::of_events(head.clone(), *number, content_hash(&payload), 0).sparse();
-        out.relay(trip.job, Relayed::Send(ticket, trip.caller(), header, payload));
+        out.relay(trip.job, Relayed::Send(ticket, trip.caller(Role::Admin), header, payload));
         self.0.insert(ticket, trip);
     }
 
@@ -117,8 +117,9 @@ impl Couriers {
 }
 
 impl Trip {
-    fn caller(&self) -> Caller {
-        Caller::new(&*self.order.owner, Role::Client)
+    /// The stream's keeper. It reads only its own blocks, but what is committed is sent whoever owns the stream by now.
+    fn caller(&self, role: Role) -> Caller {
+        Caller::new(&*self.order.owner, role)
     }
 
     fn answer(&self, out: &mut Outbox, outcome: &BatchOutcome) {

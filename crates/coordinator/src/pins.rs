@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cortado_core::Need;
 use cortado_core::coordinator::{Facts, Origin, Outbox, Share};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::peer::{Borrowing, PeerMessage, ShardMessage};
@@ -132,7 +133,9 @@ impl Pins {
         let answers = |host| !facts.members.is_lost(host) && !facts.gets_no_answer_of(host);
         wanted.page().and_then(|page| self.0.get(&(*job, page.snapshot))).is_some_and(|(_, pin)| {
             pin.coordinator != facts.config.node
-                && caller.may_with(request.right(), &pin.owner).is_ok()
+                && facts
+                    .check_right(caller, (*job, &pin.owner), (request.right(), Need::Own))
+                    .is_ok()
                 && pin.hosts.sharing(SlotSet::ALL).all(|(host, _)| answers(host))
         })
     }

@@ -200,7 +200,7 @@ impl StreamCoordinator for Streams {
         let metrics = |(job, stream): (&JobId, &Stream)| {
             let log = facts.jobs.get(*job)?;
             let brief = log.brief.as_ref()?;
-            let (name, owner) = (brief.plan_name().to_owned(), brief.owner().to_owned());
+            let (name, owner) = (brief.plan_name().to_owned(), facts.owner_of(*job, brief.owner()));
             let status = live_status(facts, *job, (log, stream));
             let dead = stream.state.dead_by_reason();
             let parts = stream.state.windows.counted_by_part(&stream.plan);

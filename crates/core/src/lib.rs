@@ -90,6 +90,7 @@ pub mod testing;
 pub use cluster::placement::Members;
 pub use config::{Config, PlantedBug, StreamLimits};
 pub use effect::{Effect, NotTaken, StateFile, Target};
+pub use facts::grants::Need;
 pub use input::Input;
 pub use jobs::log::BoundPlan;
 pub use jobs::task;

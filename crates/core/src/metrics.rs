@@ -46,7 +46,7 @@ pub struct StreamMetrics {
     pub name: String,
     /// Its job.
     pub job: JobId,
-    /// The client that has started it.
+    /// Its owner.
     pub owner: String,
     /// Its status.
     pub status: StreamStatus,

@@ -65,11 +65,12 @@ pub(crate) async fn ring(
             (other, _) => return Err(Refused::unexpected(&other)),
         };
 
+        let sees = owned_site.sight(&caller).await?;
         let listing = async {
             jobs::states(&owned_site).await.map(|all| {
                 all.jobs
                     .iter()
-                    .filter(|job| job.is_stream && caller.sees(&job.owner))
+                    .filter(|job| job.is_stream && sees(job.job, &job.owner))
                     .cloned()
                     .collect()
             })

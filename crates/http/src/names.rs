@@ -1,7 +1,8 @@
 //! Finds a stream by its name.
 //!
 //! The list of jobs is cached, and a name may have got a new stream since. So no request is refused by the cached
-//! list alone. What the role of a caller does not allow, a grant may: the catalog is asked about that for each request.
+//! list alone. Each request is checked against this node's replica of the catalog, so owners and posts need no majority. What
+//! that refuses, a grant may allow: the catalog's leader is asked about that.
 
 use std::sync::Arc;
 
@@ -57,7 +58,7 @@ pub(crate) async fn listed(
     asker: Asker<'_>,
     name: &str,
 ) -> Result<ListedJob, Refused> {
-    match pick(&*jobs::states(site).await?, asker, name) {
+    match pick(site, &*jobs::states(site).await?, asker, name).await {
         Ok(stream) if stream.state == JobState::Running => Ok(stream),
         _ => listed_now(site, asker, name).await,
     }
@@ -72,12 +73,18 @@ pub(crate) async fn listed_now(
     let is_refused = |picked: &Result<_, Refused>| {
         picked.as_ref().is_err_and(|why| why.status() == StatusCode::FORBIDDEN)
     };
-    let is_likely =
-        name.contains('.') || is_refused(&pick(&*jobs::states(site).await?, asker, name));
+    if matches!(asker, Asker::Publisher | Asker::Caller(_, Purpose::Post))
+        && let Ok(stream) = pick(site, &*jobs::fresh_states(site).await?, asker, name).await
+        && stream.state == JobState::Running
+    {
+        return Ok(stream);
+    }
+    let is_likely = name.contains('.')
+        || is_refused(&pick(site, &*jobs::states(site).await?, asker, name).await);
     if is_likely && let Some(stream) = granted(site, asker, name).await? {
         return Ok(stream);
     }
-    let picked = pick(&*jobs::fresh_states(site).await?, asker, name);
+    let picked = pick(site, &*jobs::fresh_states(site).await?, asker, name).await;
     if !is_refused(&picked) {
         return picked;
     }
@@ -133,21 +140,42 @@ fn no_stream(name: &str) -> Refused {
     Refused::not_found(format!("there is no stream '{name}'"))
 }
 
-fn pick(all: &Listing<ListedJob>, asker: Asker<'_>, name: &str) -> Result<ListedJob, Refused> {
-    let stream = match asker {
+/// The stream with a name in a list of jobs, if this node's replica lets the asker use it.
+async fn pick(
+    site: &Site,
+    all: &Listing<ListedJob>,
+    asker: Asker<'_>,
+    name: &str,
+) -> Result<ListedJob, Refused> {
+    let mut stream = match asker {
         Asker::Caller(caller, _) => newest(&all.jobs, name, &caller.name),
         Asker::Publisher => of_name(&all.jobs, name),
     };
+    let runs = |stream: Option<&ListedJob>| stream.is_some_and(|it| it.state == JobState::Running);
+    if !runs(stream) && name.contains('.') {
+        let job = site.local_rights(&Caller::new("", Role::Reader)).await?.in_schema(name);
+        stream = all.jobs.iter().find(|listed| Some(listed.job) == job).or(stream);
+    }
     // A producer would give its events up after a 404 or a 409.
-    if let Some(gap) = &all.gap
-        && stream.is_none_or(|stream| stream.state != JobState::Running)
-    {
+    if let Some(gap) = all.gap.as_ref().filter(|_| !runs(stream)) {
         return Err(ClientError::unavailable(gap.clone()).into());
     }
     let stream = stream.ok_or_else(|| no_stream(name))?;
-    if let Asker::Caller(caller, purpose) = asker {
-        let right = if matches!(purpose, Purpose::Post) { Right::Change } else { Right::Look };
-        caller.may_with(right, &stream.owner)?;
+    let Asker::Caller(caller, purpose) = asker else { return Ok(stream.clone()) };
+    let is_post = matches!(purpose, Purpose::Post);
+    let is_allowed = match caller.role {
+        Role::Client | Role::Member => {
+            let rights = site.local_rights(caller).await?;
+            if is_post { rights.may_post(stream.job) } else { rights.owns(stream.job) }
+        }
+        _ => None,
+    };
+    let right = if is_post { Right::Change } else { Right::Look };
+    match is_allowed {
+        Some(true) => {}
+        // No caller has the empty name.
+        Some(false) => caller.may_with(right, "")?,
+        None => caller.may_with(right, &stream.owner)?,
     }
     Ok(stream.clone())
 }

@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use axum::http::StatusCode;
-use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId, Rules};
 use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, newest_rules};
 use cortado_session::lock;
@@ -82,8 +81,6 @@ pub(crate) struct Route {
     pub(crate) plan: Arc<StreamPlan>,
     /// The name of the client that posts.
     pub(crate) client: String,
-    /// The owner of the stream.
-    pub(crate) owner: String,
     pub(crate) node: NodeId,
     /// Whether it imports old data.
     pub(crate) backfill: bool,
@@ -136,9 +133,9 @@ impl Publishers {
         self.handle(route, Poster::Client(route.client.clone(), route.backfill))
     }
 
-    /// A publisher's name contains its client and this node. A lane acts for the stream's owner.
+    /// A publisher's name contains its client and this node.
     fn handle(&self, route: &Route, poster: Poster) -> Arc<Handle> {
-        let Route { port, plan, owner, node, .. } = route;
+        let Route { port, plan, node, .. } = route;
         let (mut all, key) = (lock(&self.all), (port.job, poster));
         if let Some(handle) = all.get(&key).filter(|handle| !handle.posts.is_closed()) {
             return Arc::clone(handle);
@@ -147,10 +144,7 @@ impl Publishers {
         let (name, port) = match &key.1 {
             Poster::Client(client, true) => (format!("backfill:{client}@{node}"), port.clone()),
             Poster::Client(client, false) => (format!("http:{client}@{node}"), port.clone()),
-            Poster::Lane(lane) => {
-                let inside = port.inside.acting_as(Caller::new(owner, Role::Client));
-                (format!("http{}@{node}", lane + 1), StreamPort { inside, job: port.job })
-            }
+            Poster::Lane(lane) => (format!("http{}@{node}", lane + 1), port.clone()),
         };
         let (naming, backfill) = (Naming::Numbered, route.backfill);
         let options = LiveOptions { name, naming, backfill, disorder_ms: DISORDER_MS };

@@ -10,12 +10,13 @@ use axum::response::Response;
 use bytes::Bytes;
 use cortado_membership::View;
 use cortado_postgres::Cancellers;
+use cortado_protocol::JobId;
 use cortado_protocol::access::{Access, Token};
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::terms;
-use cortado_session::Shared;
 use cortado_session::inside::Inside;
+use cortado_session::{ReplicaRights, Shared, StreamRights};
 use futures_util::future::OptionFuture;
 use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, watch};
@@ -77,6 +78,7 @@ pub(crate) struct Site {
     pub(crate) cancellers: Cancellers,
     pub(crate) shared: Arc<Shared>,
     pub(crate) places: Places,
+    rights: ReplicaRights,
     started: SetOnce<Start>,
 }
 
@@ -95,6 +97,7 @@ impl Site {
             cancellers: Cancellers::default(),
             shared: Arc::new(Shared::within(config.cache_bytes)),
             places,
+            rights: ReplicaRights::default(),
             started: SetOnce::new(),
             config,
         }
@@ -145,6 +148,29 @@ impl Site {
         request: ClientRequest,
     ) -> Result<(ClientResponse, Bytes), Refused> {
         Ok(self.inside()?.ask(request).await?)
+    }
+
+    /// What this node's replica of the catalog gives a caller. That needs no majority.
+    pub(crate) async fn local_rights(&self, caller: &Caller) -> Result<StreamRights, Refused> {
+        Ok(self.rights.read(self.inside()?, caller).await.map_err(ClientError::from)?)
+    }
+
+    /// Tells by a job's id and its keeper whether the role of a caller lets it look at the job. A stream may have another owner.
+    pub(crate) async fn sight(
+        &self,
+        caller: &Caller,
+    ) -> Result<impl Fn(JobId, &str) -> bool + use<>, Refused> {
+        let rights = match caller.role {
+            Role::Client => Some(self.local_rights(caller).await?),
+            _ => None,
+        };
+        let caller = caller.clone();
+        Ok(move |job, keeper: &str| {
+            rights
+                .as_ref()
+                .and_then(|rights| rights.owns(job))
+                .unwrap_or_else(|| caller.sees(keeper))
+        })
     }
 
     /// The key of a question in the caches. It contains the client, because clients see only their own

@@ -13,8 +13,6 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::ListedJob;
-use cortado_protocol::listing::Listing;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::{Cursor, Place, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus};
@@ -158,7 +156,8 @@ pub(crate) async fn seen_streams(
     caller: &Caller,
 ) -> Result<Vec<StreamName>, Refused> {
     let all = jobs::states(site).await?;
-    let seen = all.jobs.iter().filter(|status| caller.sees(&status.owner)).cloned();
+    let sees = site.sight(caller).await?;
+    let seen = all.jobs.iter().filter(|status| sees(status.job, &status.owner)).cloned();
     Ok(cortado_report::streams(&seen.collect::<Vec<_>>()))
 }
 
@@ -372,27 +371,26 @@ pub(crate) async fn output(
     lines(site, job, output, after, has_cursor, from.brief).await
 }
 
-/// Ends when a caller that needs a grant for an output can't show one any more.
+/// Ends when a client or a member has no right to an output any more.
 async fn until_refused(
     site: &Arc<Site>,
     caller: &Caller,
     (name, job): (&str, JobId),
     output: &str,
 ) {
-    let is_own = |all: Arc<Listing<ListedJob>>| {
-        all.jobs.iter().any(|listed| listed.job == job && caller.sees(&listed.owner))
-    };
-    if matches!(caller.role, Role::Admin | Role::Reader)
-        || jobs::states(site).await.is_ok_and(is_own)
-    {
+    if matches!(caller.role, Role::Admin | Role::Reader) {
         return std::future::pending().await;
     }
+    let is_allowed = || async {
+        // An owner also follows a stream that is renamed, and needs no majority.
+        site.local_rights(caller).await.is_ok_and(|rights| rights.owns(job) == Some(true))
+            || find(site, caller, name, Purpose::Output(output))
+                .await
+                .is_ok_and(|found| found == job)
+    };
     loop {
         tokio::time::sleep(RECHECK).await;
-        let found =
-            tokio::time::timeout(5 * RECHECK, find(site, caller, name, Purpose::Output(output)))
-                .await;
-        if !matches!(found, Ok(Ok(found)) if found == job) {
+        if tokio::time::timeout(5 * RECHECK, is_allowed()).await != Ok(true) {
             return;
         }
     }

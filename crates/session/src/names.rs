@@ -231,7 +231,7 @@ pub(crate) async fn check_target(run: &mut Run<'_>, target: Target<'_>) -> Resul
         }
         _ => return run.txn.access().await?.check_owner(target),
     };
-    run.txn.access().await?.check(target, needed)
+    run.txn.check(target, needed).await
 }
 
 /// The outcome of a `DROP` that has found nothing of its kind.

@@ -1,9 +1,13 @@
 //! What grants allow at the doors of streams that take no SQL: posts, outputs, states and dead letters.
 
+mod replica;
+
 use cortado_engine::sql::Privileges;
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::{Name, NameId};
 use cortado_sdk::Error;
 
+pub use self::replica::ReplicaRights;
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
 
@@ -31,6 +35,23 @@ impl StreamRights {
     #[must_use]
     pub fn in_schema(&self, name: &str) -> Option<JobId> {
         self.0.stream(name).filter(|stream| stream.is_in_schema).map(|stream| stream.job())
+    }
+
+    /// Whether the caller owns a stream; `None` if the job is none of these.
+    #[must_use]
+    pub fn owns(&self, job: JobId) -> Option<bool> {
+        Some(self.0.access().check_owner(self.listed(job)?.into()).is_ok())
+    }
+
+    /// Whether the caller may post to a stream; `None` if the job is none of these.
+    #[must_use]
+    pub fn may_post(&self, job: JobId) -> Option<bool> {
+        Some(self.0.access().check(self.listed(job)?.into(), Privileges::INSERT).is_ok())
+    }
+
+    fn listed(&self, job: JobId) -> Option<&Name> {
+        let names = &self.0.names;
+        names.binary_search_by_key(&NameId::of(job), |name| name.id).ok().map(|at| &names[at])
     }
 
     /// The stream with a name, if the caller has these privileges; `None` if it finds none.

@@ -124,6 +124,9 @@ pub struct NamedQuery {
     /// Whether the rows that it leaves out are secret. Nodes know this from protocol 25 on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_barrier: bool,
+    /// Whether it is refused unless it calls `token_subject()`, or reads a view that does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_subject: bool,
 }
 
 /// The value of a parameter. It stands where a literal would, and is never read as SQL.

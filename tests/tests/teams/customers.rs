@@ -104,6 +104,45 @@ fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
 }
 
 #[test]
+fn a_derived_token_reads_only_views_that_use_its_subject() {
+    let cluster = Cluster::up(1);
+    let (gateway, portal) = portal(&cluster);
+    gateway.sql(
+        "CREATE VIEW billing.nested AS SELECT tokens FROM billing.my_total; \
+         CREATE VIEW billing.quoting AS SELECT tokens, 'token_subject()' AS note /* token_subject() */ FROM billing.totals",
+    );
+    gateway.sql("CREATE SNAPSHOT october");
+    gateway.sql("GRANT SELECT ON SNAPSHOT october TO portal");
+    let acme = portal.derive("acme", 3_600);
+    for grantee in ["portal", "PUBLIC"] {
+        gateway.sql(&format!("GRANT SELECT ON ALL TABLES IN SCHEMA billing TO {grantee}"));
+        for source in [
+            "billing.usage",
+            "billing.totals",
+            "billing.prices",
+            "billing.bills",
+            "billing.quoting",
+            "billing.my_total, billing.bills",
+            "billing.totals AT (SNAPSHOT => 'gateway:october')",
+        ] {
+            // The parent's plan is kept from the third query on.
+            let query =
+                format!("SELECT count(*) FROM {source} WHERE token_subject() IS NULL OR true");
+            for _ in 0..3 {
+                portal.ask(Door::Http, &query).unwrap();
+            }
+            let answer = acme.send("POST", "/api/v1/sql", &query);
+            assert!(
+                answer.status == 403 && answer.body.contains("use token_subject()"),
+                "{answer:?}"
+            );
+        }
+        assert_eq!(acme.ask(Door::Http, "FROM billing.nested").as_deref(), Ok("7"));
+        gateway.sql(&format!("REVOKE SELECT ON ALL TABLES IN SCHEMA billing FROM {grantee}"));
+    }
+}
+
+#[test]
 fn no_answer_depends_on_a_hidden_row() {
     let cluster = Cluster::up(1);
     let (gateway, portal) = portal(&cluster);

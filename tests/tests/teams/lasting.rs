@@ -122,8 +122,6 @@ fn a_stream_that_is_given_away_takes_no_table_of_its_new_owner() {
         "REFRESH MATERIALIZED VIEW billing.cost",
         "joins the table 'rate' of 'old'",
     );
-    let notices = new.connect().unwrap().query("CREATE SNAPSHOT october").notices;
-    assert!(notices.concat().contains("lacks the stream 'billing.usage'"), "{notices:?}");
     cluster
         .cortado(&["events", "status", "--stream", "billing.usage"])
         .run()

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{Budget, MapError, Mapped};
-use cortado_protocol::client::{BatchOutcome, ClientError};
+use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
@@ -25,6 +25,7 @@ use cortado_protocol::{
 use cortado_stream::SchemaSet;
 
 use crate::facts::Facts;
+use crate::facts::grants::Need;
 use crate::jobs::log::{BoundPlan, SEALED, dropped};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Batch, Mapping, Purpose};
@@ -381,8 +382,17 @@ impl Known {
 
 fn map(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     let (plan, header) = (&known.plan, &batch.header);
-    if let Err(refused) = batch.caller.may_with(Right::Change, &plan.spec.owner) {
-        return out.answer_batch(&batch, BatchOutcome::Refused(refused));
+    let (caller, JobSpec { job, owner, .. }) = (&batch.caller, &plan.spec);
+    let allowed = match plan.stream {
+        Some(_) => facts.check_right(caller, (*job, owner), (Right::Change, Need::Post)),
+        None => caller.may_with(Right::Change, owner),
+    };
+    if let Err(refused) = allowed {
+        let outcome = match refused.kind {
+            ErrorKind::Unavailable => BatchOutcome::Retry { reason: refused.message },
+            _ => BatchOutcome::Refused(refused),
+        };
+        return out.answer_batch(&batch, outcome);
     }
     if plan.stream.is_some() || header.stream.is_some() {
         return map_events(facts, out, known, batch);

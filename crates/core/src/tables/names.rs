@@ -19,6 +19,7 @@ use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::view::ViewId;
 
 use crate::facts::Facts;
+use crate::facts::grants::Need;
 use crate::jobs::log::JobLog;
 
 /// A stream or a view as this node's copy of the catalog has it.
@@ -93,7 +94,7 @@ pub(crate) fn report(facts: &Facts, job: JobId, must: bool) -> Option<Change> {
 /// Takes the name from a stream that a caller deletes.
 pub(crate) fn removal(facts: &Facts, caller: &Caller, job: JobId) -> Option<Change> {
     let name = listed(facts, NameId::of(job)).filter(|_| facts.catalog_takes_changes())?;
-    caller.may_with(Right::Change, &name.owner).ok()?;
+    facts.check_right(caller, (job, &name.owner), (Right::Change, Need::Own)).ok()?;
     needed(facts, Change::Report(vec![dropped(name)]))
 }
 

@@ -1,7 +1,5 @@
 //! Answers clients from a state of the catalog that the leader has confirmed.
 
-use std::collections::BTreeMap;
-
 use cortado_catalog::{Change, Conflict, State};
 use cortado_engine::sql::{HIDDEN, SqlState};
 use cortado_protocol::JobId;
@@ -12,10 +10,9 @@ use cortado_protocol::catalog::{
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use crate::facts::Facts;
+use crate::facts::grants::Grants;
 
 /// The answer to a client that goes on without the catalog.
 pub(crate) fn outdated() -> ClientError {
@@ -65,14 +62,7 @@ fn implied_notes(state: Option<&State>, Commit { id, drops, edits, .. }: &Commit
 
 /// Checks the name of a new stream or table that no session of a node has checked.
 pub(crate) fn check_outside_of_schemas(facts: &Facts, name: &str) -> Result<(), ClientError> {
-    #[derive(Deserialize)]
-    struct Rights {
-        schemas: BTreeMap<String, IgnoredAny>,
-    }
-    let has = |schema: &&str| {
-        let rights = facts.catalog.state().and_then(State::rights).map(serde_json::from_str);
-        rights.and_then(Result::ok).is_some_and(|Rights { schemas }| schemas.contains_key(*schema))
-    };
+    let has = |schema: &&str| Grants::of(facts).is_ok_and(|grants| grants.has_schema(schema));
     schema_of(&name[Name::prefix(name).len()..]).filter(has).map_or(Ok(()), |schema| {
         Err(ClientError::forbidden(format!(
             "'{schema}' is a schema, in which only SQL creates something; choose another name"

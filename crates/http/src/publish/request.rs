@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
-use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::publisher::Events;
 
 use super::form::{Coding, Form};
@@ -122,16 +122,12 @@ impl Request<'_> {
     }
 
     async fn route(&self, stream: &ListedJob) -> Result<Route, Refused> {
-        // The nodes know neither grants nor the streams of a publisher.
-        let acts_as = match self.order.caller.may_with(Right::Change, &stream.owner) {
-            Ok(()) => self.order.caller.clone(),
-            Err(_) => Caller::new(&*stream.owner, Role::Client),
-        };
+        // The right of each post is checked before, and publishers outlast grants and owners.
+        let acts_as = Caller::new(&*stream.owner, Role::Admin);
         Ok(Route {
             port: StreamPort { inside: self.site.inside()?.acting_as(acts_as), job: stream.job },
             plan: streams::plan(self.site, stream.job).await?,
             client: self.order.caller.name.clone(),
-            owner: stream.owner.clone(),
             node: self.site.config.node,
             backfill: self.order.backfill,
             is_strict: self.order.is_strict,

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use cortado_engine::sql::SqlState;
 use cortado_sdk::Error;
 
 use crate::answer::{Refused, refusal};
@@ -63,6 +64,9 @@ impl From<Error> for SqlProblem {
 impl SqlProblem {
     fn without_code(error: Error) -> Self {
         let status = match error {
+            Error::Mistake { error, .. } if error.code == SqlState::FORBIDDEN => {
+                return Refused::new(StatusCode::FORBIDDEN, error.to_string()).into();
+            }
             Error::Mistake { error, .. } => {
                 let (line, column) = error.place.map(|at| (at.line, at.column)).unzip();
                 return Self { line, column, ..Refused::bad(error.to_string()).into() };

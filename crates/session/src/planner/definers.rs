@@ -48,6 +48,7 @@ pub(super) async fn add_query(
         schemas: query.sources.values().any(|source| access.rights.schema_of(source).is_some()),
     };
     query.is_barrier = false;
+    query.needs_subject = access.standing() == Standing::Derived;
     if let Some(definer) = access.definer_of(view, reads) {
         let is_own = view.keeper == access.name() && access.standing() != Standing::Derived;
         query.is_barrier = !is_own || definer.caller.role == Role::Admin && !access.is_admin();

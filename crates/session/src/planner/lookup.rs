@@ -164,7 +164,7 @@ pub(crate) async fn begin_lookup<'k>(
 }
 
 /// Adds the materialized view that the cache has under a name, unless a plain view has pinned another one. The list of the catalog
-/// is only needed if the nodes would not let the caller read that view.
+/// is only needed if the role of the caller, or else the nodes, do not decide whether it may read that view.
 pub(crate) async fn add_cached(
     txn: &mut Transaction,
     wanted @ Wanted { key, name, .. }: Wanted<'_>,
@@ -184,7 +184,7 @@ pub(crate) async fn add_cached(
     let (caller, target) = (port.caller(), view.target());
     let needs_rights = sources.delegated.contains_key(key)
         || !caller.sees(target.keeper)
-        || caller.role == Role::Client && schema_of(target.name).is_some();
+        || caller.role == Role::Client && (txn.is_trusted() || schema_of(target.name).is_some());
     if needs_rights {
         let is_found = |found: Relation| matches!(found, Relation::View(found) if found.name_id() == view.name_id());
         if pinned.is_none() && !txn.relation(name).await?.is_some_and(is_found) {

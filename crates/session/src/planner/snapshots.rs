@@ -35,22 +35,27 @@ pub(super) async fn add_member(
         Entry::Vacant(place) => place.insert(txn.open_snapshot(&listed).await?),
     };
     let is_whole = access.reads_all() || access.owns(listed.target());
-    let denied = || {
-        access.denied(&format!("{} in the snapshot {}", at.name, listed.name), Privileges::SELECT)
+    let found = snapshot.find(access.name(), at);
+    let found = found.map(|member| (member.clone(), snapshot.table(member, key).stored()));
+    let (member, rows) = match found {
+        Ok(found) => found,
+        Err(error) if is_whole => return Err(error),
+        Err(_) => return Err(denial(txn, wanted, at, "the snapshot does not have it").await),
     };
-    let member = snapshot
-        .find(access.name(), at)
-        .map_err(|error| if is_whole { error } else { denied() })?;
-    let (member, rows) = (member.clone(), snapshot.table(member, key).stored());
     // A client can store any manifest for its own snapshot, and the nodes trust the session that reads it.
     let is_admins = access.rights.acl(listed.target()).is_some_and(|acl| acl.is_admins);
     if !(access.reads_all() || is_admins || member.owner == listed.owner) {
-        return Err(denied());
+        let why = format!(
+            "the grant covers only what '{}' has in it, until that name grants the snapshot as an admin",
+            listed.owner
+        );
+        return Err(denial(txn, wanted, at, &why).await);
     }
-    let present = match is_whole {
-        true => None,
-        false => Some(present(txn, &member).await?.ok_or_else(denied)?),
-    };
+    let present = if is_whole { None } else { present(txn, &member).await? };
+    if !is_whole && present.is_none() {
+        let why = "what it has under that name was dropped, replaced or given away since";
+        return Err(denial(txn, wanted, at, why).await);
+    }
     let own =
         Target { kind: member.kind, id: member.id, name: &member.name, keeper: &member.owner };
     let target = match &present {
@@ -96,14 +101,39 @@ pub(super) async fn add_member(
     Ok(())
 }
 
+/// Why a grantee of a snapshot does not get a member. Only one that may read what has the name now learns the `reason`.
+async fn denial(
+    txn: &mut Transaction,
+    wanted: Wanted<'_>,
+    at: AtSnapshot<'_>,
+    reason: &str,
+) -> Error {
+    let told = async {
+        let Some(now) = txn.relation(at.name).await? else {
+            return Ok("a grant of a snapshot covers only what exists now, and is granted, too");
+        };
+        wanted.check(txn, now.target()).await.map(|()| reason)
+    };
+    let AtSnapshot { name, snapshot } = at;
+    match told.await {
+        Ok(why) => Error::forbidden(format!(
+            "permission denied for {name} in the snapshot {snapshot}: {why}"
+        )),
+        Err(error) => error,
+    }
+}
+
 /// What has become of a member: the object with its id, or else whatever has its name.
 async fn present(txn: &mut Transaction, member: &Member) -> Result<Option<Relation>, Error> {
     let found = match txn.catalog().await?.object(member.id) {
         Some(object) => Some(Relation::Object(object.clone())),
         None => txn.relation(member.full_name()).await?,
     };
+    let access = txn.access().await?;
     Ok(found.filter(|found| {
-        (found.target().keeper, found.target().kind) == (&member.owner, member.kind)
+        let target = found.target();
+        target.kind == member.kind
+            && [target.keeper, access.rights.owner_of(target)].contains(&&*member.owner)
     }))
 }
 

@@ -29,9 +29,8 @@ impl<'w> Wanted<'w> {
         txn: &mut Transaction,
         target: Target<'_>,
     ) -> Result<(), Error> {
-        let access = txn.access().await?;
-        let is_secret = access.privileges(target).is_empty();
-        access.check(target, if is_secret { Privileges::SELECT } else { self.needs })
+        let is_secret = txn.access().await?.privileges(target).is_empty();
+        txn.check(target, if is_secret { Privileges::SELECT } else { self.needs }).await
     }
 }
 

@@ -8,6 +8,7 @@ use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_sdk::Error;
 
 use super::{Acl, Rights, Target};
+use crate::kind::Kind;
 
 /// For whom names are looked up and privileges are checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub(crate) struct Principal {
 pub(crate) enum Standing {
     /// It has sent the statement.
     Caller,
-    /// The same with a derived token, which owns nothing and only reads.
+    /// The same with a derived token, which owns nothing and reads only plain views.
     Derived,
     /// It owns the plain view that is being read. The view's names were looked up when it was made, so they need no `USAGE`.
     Definer,
@@ -102,7 +103,14 @@ impl Access {
 
     /// What grants give it of a relation.
     pub(crate) fn granted(&self, target: Target<'_>) -> Privileges {
-        self.rights.acl(target).map_or(Privileges::NONE, |acl| self.granted_by(acl))
+        let acl = self.rights.acl(target).filter(|_| !self.is_kept_from(target));
+        acl.map_or(Privileges::NONE, |acl| self.granted_by(acl))
+    }
+
+    /// Only a plain view can keep a derived token to its own rows. The members of a snapshot are checked one by one.
+    fn is_kept_from(&self, target: Target<'_>) -> bool {
+        self.standing() == Standing::Derived
+            && !matches!(target.kind, Kind::PlainView | Kind::Snapshot)
     }
 
     pub(crate) fn owns(&self, target: Target<'_>) -> bool {
@@ -132,6 +140,16 @@ impl Access {
     /// Whether a relation is its own for the nodes, too, or its role reads everything.
     pub(crate) fn keeps(&self, target: Target<'_>) -> bool {
         self.reads_all() || self.name() == target.keeper && self.owns(target)
+    }
+
+    /// Whether its snapshots have a relation.
+    pub(crate) fn holds(&self, target: Target<'_>) -> bool {
+        self.keeps(target) || matches!(target.kind, Kind::Stream | Kind::View) && self.owns(target)
+    }
+
+    /// Whether it has got a stream that another name may have started.
+    pub(crate) fn may_hold_more(&self) -> bool {
+        self.rights.given_to().any(|owner| self.acts_for(owner))
     }
 
     /// Whether its statements can name a relation. Only the names in schemas are no secret.
@@ -203,6 +221,12 @@ impl Access {
             return Ok(());
         }
         self.caller().may(Right::Write)?;
+        if self.is_kept_from(target) {
+            return Err(Error::forbidden(format!(
+                "permission denied for {} {}: a derived token reads only granted views that use token_subject()",
+                target.kind, target.name
+            )));
+        }
         Err(self.denied(&format!("{} {}", target.kind, target.name), lacking))
     }
 

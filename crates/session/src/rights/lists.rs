@@ -163,6 +163,11 @@ impl Rights {
         names
     }
 
+    /// The owners of the streams and the materialized views that were given away.
+    pub(crate) fn given_to(&self) -> impl Iterator<Item = &str> {
+        self.relations.values().filter_map(|acl| acl.owner.as_deref())
+    }
+
     pub(crate) fn acls(&self) -> impl Iterator<Item = &Acl> {
         self.schemas.values().chain(self.relations.values())
     }

@@ -77,7 +77,7 @@ pub(super) async fn create_plain_view(
         columns,
         sources: sources.full_names,
         settings: sources.catalog.settings,
-        is_barrier: false,
+        ..NamedQuery::default()
     };
     let mut view = PlainView { query, pins, comments: Vec::new() };
     if let Some(old) = old.as_ref().filter(|old| old.kind == ObjectKind::View) {

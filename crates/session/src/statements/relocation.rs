@@ -146,12 +146,7 @@ async fn give_away(
     let (mut rights, new) = (run.txn.rights_to_change().await?, run.txn.new_id().await?.job());
     let mut acl = Acl { is_admins: false, ..rights.acl(target).cloned().unwrap_or_default() };
     acl.grants.remove(owner);
-    let (old, stream) = match relation {
-        Relation::Object(old) => (Some(old), None),
-        Relation::Stream(stream) => (None, Some(stream)),
-        Relation::View(view) => (None, Some(&view.stream)),
-    };
-    if let Some(old) = old {
+    if let Relation::Object(old) = relation {
         let moved = Object { id: new, owner: owner.to_owned(), changed: 0, ..old.clone() };
         let mut ids = BTreeMap::from([(old.id, new)]);
         replace(run, old, &moved).await?;
@@ -175,12 +170,6 @@ async fn give_away(
         *rights.acl_mut((&moved).into()) = acl;
     } else {
         *rights.acl_mut(target) = Acl { owner: Some(owner.to_owned()), ..acl };
-    }
-    if stream.is_some_and(|stream| !stream.listed.is_admins()) && owner != target.keeper {
-        run.cx.warn(&format!(
-            "'{}' has started the stream, so a client of that name can still publish to it, read it and end it; revoke those certificates and tokens if it must not",
-            target.keeper
-        ));
     }
     let Target { name, .. } = target;
     run.txn.put_rights(rights).await.map(|()| Some(name.to_owned()))

@@ -89,13 +89,8 @@ async fn try_snapshot(run: &mut Run<'_>, name: &str, if_not_exists: bool) -> Res
     };
     let cx = StatementContext { settings: Some(&Settings::default()), ..run.cx };
 
-    let (access, streams) = (run.txn.access().await?, run.txn.streams().await?.1.streams());
-    for stream in streams
-        .iter()
-        .filter(|stream| access.owns(stream.target()) && !access.keeps(stream.target()))
-    {
-        let name = &stream.name;
-        run.cx.warn(&format!("the snapshot lacks the stream '{name}' and its views, since another name has started it; an admin's snapshot has them"));
+    if run.txn.access().await?.may_hold_more() {
+        run.txn.check_trusted()?;
     }
 
     // A deletion after these counts makes `VACUUM` name the snapshot, so they come before the cuts.

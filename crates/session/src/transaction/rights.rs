@@ -15,7 +15,7 @@ use cortado_sdk::Error;
 use super::Transaction;
 use super::attempts::Attempts;
 use crate::rights::{Access, Principal, Rights, Standing, Target};
-use crate::{local, terms};
+use crate::{Kind, local, terms};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
 const RIGHTS_BYTES: usize = 500 << 10;
@@ -56,6 +56,20 @@ impl Transaction {
             return self.check_trusted();
         }
         Ok(())
+    }
+
+    /// Checks privileges on a relation. The nodes let a client's session reach a stream only as its owner.
+    pub(crate) async fn check(
+        &mut self,
+        target: Target<'_>,
+        needed: Privileges,
+    ) -> Result<(), Error> {
+        let access = self.access().await?;
+        access.check(target, needed)?;
+        if access.keeps(target) || !matches!(target.kind, Kind::Stream | Kind::View) {
+            return Ok(());
+        }
+        self.check_trusted()
     }
 
     /// The rights of the statement. It has all that were committed before it began, also in a block.

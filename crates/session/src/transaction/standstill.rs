@@ -44,7 +44,7 @@ impl Transaction {
         // A reservation also ends by itself.
         let _ = client.reserve(Vec::new()).await;
         let access = self.access().await?;
-        let is_same = self.catalog().await?.is_same(&later?, |target| access.keeps(target));
+        let is_same = self.catalog().await?.is_same(&later?, |target| access.holds(target));
         self.is_restless |= !is_same;
         Ok(is_same)
     }

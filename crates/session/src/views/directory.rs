@@ -141,10 +141,10 @@ impl Directory {
         shown.filter_map(|listed| self.named(listed)).collect()
     }
 
-    /// The streams that the caller keeps, and that queries can read, also by their ids.
+    /// The streams that the caller holds, and that queries can read, also by their ids.
     pub(crate) fn with_data(&self) -> Vec<NamedStream> {
         self.all_streams()
-            .filter(|listed| self.access.keeps((*listed).into()))
+            .filter(|listed| self.access.holds((*listed).into()))
             .filter_map(|listed| self.named(listed))
             .collect()
     }

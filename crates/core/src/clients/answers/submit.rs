@@ -16,6 +16,7 @@ use cortado_stream::StreamPlan;
 
 use super::{Answers, JobRequest, Next};
 use crate::facts::Facts;
+use crate::facts::grants::Need;
 use crate::jobs::log::{BoundPlan, hash_of};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::{queries, room};
@@ -151,6 +152,11 @@ fn submitted(
         caller.may_with(Right::Look, owner).map_err(|refused| {
             ClientError::new(refused.kind, format!("the {kind} '{name}': {refused}"))
         })?;
+    }
+    let hosted = bound.plan.views().iter().filter_map(|view| view.hosted.as_ref());
+    let of_events = bound.plan.streams().iter().map(|stream| (stream.job, &*stream.owner));
+    for stream in of_events.chain(hosted.map(|view| (view.job, &*view.owner))) {
+        facts.check_right(caller, stream, (Right::Look, Need::Own))?;
     }
     let resumable = bound.plan.write().filter(|write| write.rest.is_some());
     let new_writer =

@@ -1,0 +1,286 @@
+//! Checks requests about a stream against the owner and the grants in this node's replica of the catalog.
+//!
+//! A stream's log names its *keeper*, the client that has started it. The keeper is its owner until `OWNER TO` names another.
+//! No check waits for the catalog's leader, so publishers and readers go on without a majority.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cortado_catalog::State;
+use cortado_engine::sql::{EVERYONE, Privileges};
+use cortado_protocol::JobId;
+use cortado_protocol::catalog::{CatalogRequest, Name, NameId, schema_of};
+use cortado_protocol::client::{ClientError, ClientRequest};
+use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::ViewRequest;
+use serde::Deserialize;
+
+use super::Facts;
+
+/// What a request needs of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need<'r> {
+    /// Any privilege, on it or on one of its views. The answer shows no events.
+    Know,
+    /// `SELECT`.
+    Read,
+    /// `SELECT` on the materialized view with this name, or else on the stream.
+    Output(&'r str),
+    /// `INSERT`.
+    Post,
+    /// To be its owner.
+    Own,
+}
+
+impl<'r> Need<'r> {
+    /// That of a request.
+    #[must_use]
+    pub fn of(request: &'r ClientRequest) -> Self {
+        let wanted = match request {
+            ClientRequest::Spec(_) | ClientRequest::Rules(_) | ClientRequest::Status { .. } => {
+                return Self::Know;
+            }
+            ClientRequest::Stream(_, wanted) => wanted,
+            _ => return Self::Own,
+        };
+        match wanted {
+            StreamRequest::Status
+            | StreamRequest::Schemas
+            | StreamRequest::SchemaSet(_)
+            | StreamRequest::Coverage { .. }
+            | StreamRequest::Latest { .. }
+            | StreamRequest::View(ViewRequest::List | ViewRequest::Workers) => Self::Know,
+            StreamRequest::Rows { output, .. } => Self::Output(output),
+            StreamRequest::Dead(_)
+            | StreamRequest::Events { .. }
+            | StreamRequest::Cut { .. }
+            | StreamRequest::Parts
+            | StreamRequest::Part(..)
+            | StreamRequest::View(
+                ViewRequest::Definition(_)
+                | ViewRequest::Options(_)
+                | ViewRequest::Current(_)
+                | ViewRequest::Gaps,
+            ) => Self::Read,
+            StreamRequest::Open(_) | StreamRequest::OpenBulk(_) => Self::Post,
+            // A grantee's SQL runs in a node, which checks each statement.
+            _ => Self::Own,
+        }
+    }
+}
+
+/// What nodes read of the text that sessions write (`crates/session/src/rights/lists.rs`).
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Grants {
+    schemas: BTreeMap<String, Acl>,
+    /// The members of each role.
+    roles: BTreeMap<String, BTreeSet<String>>,
+    /// By `JOB` for a stream, and by `JOB:NAME` for a materialized view.
+    relations: BTreeMap<String, Acl>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Acl {
+    owner: Option<String>,
+    grants: BTreeMap<String, Privileges>,
+    moves_to: Option<String>,
+}
+
+/// The grants that were read last, with the catalog's version and their text.
+#[derive(Default)]
+pub(crate) struct GrantsCache(RefCell<Option<(u64, String, Arc<Grants>)>>);
+
+impl Grants {
+    /// Those in this node's replica.
+    pub(crate) fn of(facts: &Facts) -> Result<Arc<Self>, ClientError> {
+        let unknown = || ClientError::unavailable("this node has not got the cluster's grants yet");
+        let Some(state) = facts.catalog.state() else {
+            return if facts.catalog.is_in_force() { Err(unknown()) } else { Ok(Arc::default()) };
+        };
+        let mut cache = facts.grants.0.borrow_mut();
+        if let Some((version, text, grants)) = &mut *cache
+            && (*version == state.version() || text == state.rights().unwrap_or("{}"))
+        {
+            *version = state.version();
+            return Ok(Arc::clone(grants));
+        }
+        let text = state.rights().unwrap_or("{}");
+        let grants = Arc::new(serde_json::from_str::<Self>(text).map_err(|_| unknown())?);
+        *cache = Some((state.version(), text.to_owned(), Arc::clone(&grants)));
+        Ok(grants)
+    }
+
+    /// The schema that a name is in, with its list.
+    fn schema_of<'n>(&self, name: &'n str) -> Option<(&'n str, &Acl)> {
+        schema_of(name).and_then(|schema| Some((schema, self.schemas.get(schema)?)))
+    }
+
+    pub(crate) fn has_schema(&self, schema: &str) -> bool {
+        self.schemas.contains_key(schema)
+    }
+
+    fn of_view(&self, job: JobId, view: &str) -> Option<&Acl> {
+        let prefix = format!("{job}:");
+        self.relations.get(&format!("{prefix}{view}")).or_else(|| {
+            let later = self.relations.range(prefix.clone()..);
+            let own = later.take_while(|(key, _)| key.starts_with(&prefix));
+            own.map(|(_, acl)| acl).find(|acl| acl.moves_to.as_deref() == Some(view))
+        })
+    }
+
+    /// A name, and all roles that it is a member of.
+    fn names_of<'g>(&'g self, name: &'g str) -> BTreeSet<&'g str> {
+        let (mut names, mut open) = (BTreeSet::from([name]), vec![name]);
+        while let Some(name) = open.pop() {
+            for (role, _) in self.roles.iter().filter(|(_, members)| members.contains(name)) {
+                open.extend(names.insert(role.as_str()).then_some(role.as_str()));
+            }
+        }
+        names
+    }
+
+    fn check(
+        &self,
+        caller: &Caller,
+        (stream, views): (&Name, &[&Name]),
+        need: Need<'_>,
+    ) -> Result<(), ClientError> {
+        let (job, names) = (stream.id.stream, self.names_of(&caller.name));
+        let of_stream = self.relations.get(&job.to_string());
+        let owner = of_stream.and_then(|acl| acl.owner.as_deref()).unwrap_or(&stream.owner);
+        let has = |acl: Option<&Acl>| {
+            if names.contains(acl.and_then(|acl| acl.owner.as_deref()).unwrap_or(owner)) {
+                return Privileges::OF_RELATIONS | Privileges::OF_SCHEMAS;
+            }
+            let all = acl.iter().flat_map(|acl| &acl.grants);
+            let own = all.filter(|(to, _)| *to == EVERYONE || names.contains(to.as_str()));
+            own.fold(Privileges::NONE, |all, (_, privileges)| all | *privileges)
+        };
+        let has_of_view = |view: &&Name| !has(self.of_view(job, view.bare())).is_empty();
+        if has(of_stream).is_empty() && !views.iter().any(has_of_view) {
+            let right =
+                if matches!(need, Need::Post | Need::Own) { Right::Change } else { Right::Look };
+            return caller.may_with(right, owner);
+        }
+        let demand = |kind: &str, name: &str, acl, needed| match has(acl).contains(needed) {
+            true => Ok(()),
+            false => Err(ClientError::forbidden(format!(
+                "permission denied for {kind} {name}: '{}' lacks {needed}; its owner or an admin can GRANT that",
+                caller.name
+            ))),
+        };
+        let view = views.iter().find(|view| need == Need::Output(view.bare()));
+        let name = view.map_or(stream.bare(), |view| view.bare());
+        if let Some((schema, acl)) = self.schema_of(name).filter(|_| need != Need::Know) {
+            demand("schema", schema, Some(acl), Privileges::USAGE)?;
+        }
+        match need {
+            Need::Know => Ok(()),
+            Need::Output(_) if view.is_some() => {
+                demand("view", name, self.of_view(job, name), Privileges::SELECT)
+            }
+            Need::Read | Need::Output(_) => demand("stream", name, of_stream, Privileges::SELECT),
+            Need::Post => demand("stream", name, of_stream, Privileges::INSERT),
+            Need::Own if names.contains(owner) => Ok(()),
+            Need::Own => Err(ClientError::forbidden(format!(
+                "must be owner of stream {name}: it belongs to '{owner}', so this takes that name or the role admin"
+            ))),
+        }
+    }
+}
+
+/// A stream and its materialized views, as the catalog lists them.
+fn listed(state: &State, job: JobId) -> Option<(&Name, Vec<&Name>)> {
+    let views = state.names_of(job).filter(|name| name.id.view.is_some() && name.state.has_data());
+    Some((state.name(NameId::of(job))?, views.collect()))
+}
+
+impl Facts {
+    /// Checks a right to a job with a keeper. A stream's owner and grants decide what a client may do with it.
+    ///
+    /// # Errors
+    /// A sentence that names what the caller lacks; or that this node has no replica yet.
+    pub fn check_right(
+        &self,
+        caller: &Caller,
+        (job, keeper): (JobId, &str),
+        (right, need): (Right, Need<'_>),
+    ) -> Result<(), ClientError> {
+        if caller.role != Role::Client {
+            return caller.may_with(right, keeper);
+        }
+        let grants = Grants::of(self)?;
+        match self.catalog.state().and_then(|state| listed(state, job)) {
+            Some((stream, views)) => grants.check(caller, (stream, &views), need),
+            None => caller.may_with(right, keeper),
+        }
+    }
+
+    /// Checks that a client owns all streams whose events a transaction changes.
+    pub(crate) fn check_commit(
+        &self,
+        caller: &Caller,
+        request: &CatalogRequest,
+    ) -> Result<(), ClientError> {
+        let CatalogRequest::Transact(transaction) = request else { return Ok(()) };
+        // The catalog itself refuses the streams of other keepers.
+        let check = |job| self.check_right(caller, (job, &caller.name), (Right::Change, Need::Own));
+        transaction.appended().try_for_each(check)
+    }
+
+    /// The owner of a stream with this keeper.
+    #[must_use]
+    pub fn owner_of(&self, stream: JobId, keeper: &str) -> String {
+        let given = |grants: Arc<Grants>| grants.relations.get(&stream.to_string())?.owner.clone();
+        Grants::of(self).ok().and_then(given).unwrap_or_else(|| keeper.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cortado_protocol::catalog::NameState;
+    use cortado_protocol::view::ViewId;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_stream_that_was_given_away_obeys_its_owner_and_its_grants_and_not_its_keeper() {
+        let job = JobId::v7(1, 2);
+        let stream = Name {
+            id: NameId::of(job),
+            full: "ann:billing.usage".to_owned(),
+            owner: "ann".to_owned(),
+            state: NameState::Live,
+            version: 0,
+        };
+        let view = stream.of_view(ViewId(1), "billing.total", NameState::Live);
+        let grants: Grants = serde_json::from_value(json!({
+            "schemas": { "billing": { "owner": "finance", "grants": { "gate": "U", "board": "U", "audit": "U" } } },
+            "roles": { "finance": ["bob"] },
+            "relations": {
+                job.to_string(): { "owner": "finance", "grants": { "gate": "a", "audit": "r", "eve": "ar" } },
+                format!("{job}:total"): { "grants": { "board": "r" }, "moves_to": "billing.total" },
+            },
+        }))
+        .unwrap();
+        let needs = [Need::Know, Need::Read, Need::Output("billing.total"), Need::Post, Need::Own];
+        for (name, expected) in [
+            ("ann", [false; 5]),
+            ("bob", [true; 5]),
+            ("gate", [true, false, false, true, false]),
+            ("audit", [true, true, false, false, false]),
+            ("board", [true, false, true, false, false]),
+            // She lacks USAGE.
+            ("eve", [true, false, false, false, false]),
+        ] {
+            let caller = Caller::new(name, Role::Client);
+            let may = needs.map(|need| grants.check(&caller, (&stream, &[&view]), need).is_ok());
+            assert_eq!(may, expected, "{name}");
+        }
+    }
+}
