@@ -9,6 +9,7 @@ use bytes::Bytes;
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::ListedJob;
+use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{
     Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
     StreamResponse, StreamStatus,
@@ -160,6 +161,14 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     all.retain(|job| job.is_stream);
     let of_other =
         |job: &&ListedJob| name.contains('.') && job.plan == format!("{}:{name}", job.owner);
+    // A client lists another's stream only if it was given or granted to it.
+    let granted = Vec::from_iter(all.iter().filter(of_other).map(|job| &job.plan));
+    if let Some(full) = granted.first().filter(|full| granted.iter().all(|other| other == *full))
+        && cluster.caller().role == Role::Client
+        && let Some(found) = streams::find(cluster, full).await?
+    {
+        return Ok(found.job);
+    }
     let advice = match all.iter().find(of_other) {
         Some(job) => {
             format!("this command calls the stream of '{}' --stream {}", job.owner, job.plan)

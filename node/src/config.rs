@@ -145,8 +145,8 @@ pub struct Settings {
     pub pg_port: Option<u16>,
     /// Where they reach this node, if not at the host of HTTP and `pg_port`.
     pub pg_advertise: Option<SocketAddr>,
-    /// The readers over HTTP: `local` (programs on this machine), `everyone`, or `tokens`.
-    #[serde(default = "local")]
+    /// Who reads over HTTP without a token: `status` or `tokens` (nobody), `local`, or `everyone`.
+    #[serde(default)]
     pub http_readers: Readers,
     /// Names under which this node is asked over HTTP, beside `localhost` and its own.
     #[serde(default)]
@@ -264,10 +264,6 @@ pub enum LogFormat {
     Text,
     /// One JSON object a line.
     Json,
-}
-
-const fn local() -> Readers {
-    Readers::Local
 }
 
 const fn loopback() -> IpAddr {

@@ -1,6 +1,7 @@
 //! The facts that every component reads and only the router changes: time, configuration, members,
 //! placement, the content of the log, and the jobs' own entries.
 
+pub(crate) mod grants;
 mod quorums;
 
 use std::cell::RefCell;
@@ -62,6 +63,7 @@ pub struct Facts {
     placements: RefCell<Placements>,
     pub(crate) peers: Peers,
     pub(crate) catalog: Replica,
+    grants: grants::GrantsCache,
     /// The entries in this node's log.
     pub ledger: Ledger,
     /// What the logs of the jobs say.
@@ -95,6 +97,7 @@ impl Facts {
             placements: RefCell::default(),
             peers: Peers::default(),
             catalog: Replica::new(config.node),
+            grants: grants::GrantsCache::default(),
             ledger: Ledger::default(),
             jobs: Jobs::default(),
             plans: PlanCache::default(),

@@ -18,7 +18,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob, Manifest, ResultFile};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
-use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_protocol::rights::{Caller, Role};
 use cortado_report::{Job, Rejected};
 use cortado_sdk::streams::await_cancelled;
 use futures_util::{TryStreamExt, stream};
@@ -59,8 +59,8 @@ pub(crate) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Listing<ListedJ
 /// jobs.
 async fn look(site: &Site, caller: &Caller, job: JobId) -> Result<(), Refused> {
     if !matches!(caller.role, Role::Admin | Role::Reader) {
-        let owner = status(site, job).await?.owner;
-        caller.may_with(Right::Look, &owner)?;
+        let inside = site.inside()?.acting_as(caller.clone());
+        inside.ask(ClientRequest::Status { job, wait_ms: 0 }).await?;
     }
     Ok(())
 }
@@ -109,7 +109,8 @@ pub(crate) async fn jobs(
     let question = site.question("jobs", &caller);
     let ask = async move {
         let all = owned_site.cache.jobs.get("jobs", SHORT, all(Arc::clone(&owned_site))).await?;
-        let seen = all.jobs.iter().filter(|status| caller.sees(&status.owner));
+        let sees = owned_site.sight(&caller).await?;
+        let seen = all.jobs.iter().filter(|status| sees(status.job, &status.owner));
         Ok(Answer::json(&seen.map(Job::from).collect::<Vec<_>>()))
     };
     site.answer(&question, &headers, ask).await
@@ -267,8 +268,8 @@ pub(crate) async fn result(
 ) -> Result<Response, Refused> {
     let Query(Form { spreadsheet }) = form.map_err(|error| Refused::bad(error.body_text()))?;
     let id = job_id(&id)?;
+    look(&site, &caller, id).await?;
     let status = status(&site, id).await?;
-    caller.may_with(Right::Look, &status.owner)?;
     let Some(Manifest::Done { files, .. }) = &status.manifest else {
         let why = status.waits_for.as_deref().unwrap_or("it has none");
         let message = format!("job {id} has no result: {why}");

@@ -92,5 +92,5 @@ pub use self::shared::Shared;
 pub use self::snapshot::snapshot_name;
 pub use self::staging::Staging;
 pub use self::statements::queries::Planned;
-pub use self::stream_rights::{GrantedStream, StreamRights};
+pub use self::stream_rights::{GrantedStream, ReplicaRights, StreamRights};
 use self::transaction::Transaction;

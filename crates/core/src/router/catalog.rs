@@ -93,6 +93,9 @@ impl Core {
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}
         }
+        if let Err(refused) = self.facts.check_commit(&caller, &request) {
+            return self.out.reply(ticket, ClientResponse::Error(refused));
+        }
         let change = requests::change(&self.facts, &caller, &request);
         self.ask_catalog(change, Waiter::Client(ticket, caller, request));
     }

@@ -21,6 +21,7 @@ use super::{cancellation, kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
+use crate::facts::grants::Need;
 use crate::jobs::log::{JobLog, dropped, up_to};
 use crate::jobs::progress::{ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin, Purpose};
@@ -132,7 +133,11 @@ impl Answers {
                 .map(|removal| request.after(removal))
                 .ok_or_else(|| not_found(facts, job));
         };
-        asked.caller.may_with(asked.request.right(), brief.owner())?;
+        let check = |wanted| match brief.is_stream {
+            true => facts.check_right(&asked.caller, (job, brief.owner()), wanted),
+            false => asked.caller.may_with(wanted.0, brief.owner()),
+        };
+        check((asked.request.right(), Need::of(&asked.request)))?;
         Ok(match request.asked.request {
             ClientRequest::Spec(_) | ClientRequest::Stream(..) | ClientRequest::Rejects { .. }
                 if log.uncompiled.is_some() =>
@@ -141,7 +146,7 @@ impl Answers {
                 Next::Nothing
             }
             ClientRequest::Spec(_) => {
-                let is_whole = asked.caller.may_with(Right::Change, brief.owner()).is_ok();
+                let is_whole = check((Right::Change, Need::Own)).is_ok();
                 if let Some(plan) = &log.plan {
                     answer_spec(out, origin, (plan.spec.clone(), brief.rules), is_whole);
                     return Ok(Next::Nothing);
@@ -324,11 +329,18 @@ impl Answers {
 
 /// The first jobs with an id above `after` that this node knows and the caller may look at.
 fn page(facts: &Facts, caller: &Caller, after: Option<JobId>) -> impl Iterator<Item = JobId> {
-    let sees = |log: &JobLog| log.brief.as_ref().is_some_and(|brief| caller.sees(brief.owner()));
+    let sees = |job, log: &JobLog| {
+        log.brief.as_ref().is_some_and(|brief| match brief.is_stream {
+            true => {
+                facts.check_right(caller, (job, brief.owner()), (Right::Look, Need::Know)).is_ok()
+            }
+            false => caller.sees(brief.owner()),
+        })
+    };
     let jobs = facts
         .jobs
         .after(after)
-        .filter(move |(job, log)| sees(log) && !(job.is_query() && log.ended().is_some()));
+        .filter(move |(job, log)| sees(*job, log) && !(job.is_query() && log.ended().is_some()));
     jobs.take(JOBS_PER_ANSWER).map(|(job, _)| job)
 }
 

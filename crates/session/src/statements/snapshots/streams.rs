@@ -7,6 +7,7 @@ use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Query, Work, Write, quoted};
 use cortado_engine::view::Having;
 use cortado_protocol::part::PartId;
+use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
 use cortado_protocol::{content_hash, frame};
 use cortado_sdk::Error;
@@ -40,7 +41,8 @@ pub(super) async fn copy_stream(
     to: &mut Snapshot,
 ) -> Result<(), Error> {
     let ((port, directory), job) = (run.txn.streams().await?, stream.job());
-    let (id, owner, mut sources) = (job.to_string(), &stream.listed.owner, Sources::default());
+    let (id, owner, mut sources) =
+        (job.to_string(), &owner_of_copy(run, stream), Sources::default());
     add_stream(run.txn, Wanted::new(run.cx, &id, &id), &mut sources).await?;
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
@@ -101,6 +103,14 @@ pub(super) async fn copy_stream(
     Ok(())
 }
 
+/// A client reads only rows with its own mark, also of a stream that it was given.
+fn owner_of_copy(run: &Run<'_>, stream: &NamedStream) -> String {
+    match run.txn.principal().caller {
+        Caller { role: Role::Admin, .. } => stream.listed.owner.clone(),
+        Caller { name, .. } => name,
+    }
+}
+
 /// The events at the cut that the sources have, ordered by time, and warnings of values that don't fit their columns.
 async fn copy_events(
     run: &mut Run<'_>,
@@ -110,7 +120,7 @@ async fn copy_events(
 ) -> Result<(Table, Vec<String>), Error> {
     let mut table = Table {
         name: SNAPSHOT_PLAN.to_owned(),
-        owner: stream.listed.owner.clone(),
+        owner: owner_of_copy(run, stream),
         ..Table::default()
     };
     let order = time.map(|time| format!(" ORDER BY {}", quoted(time))).unwrap_or_default();
