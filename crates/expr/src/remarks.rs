@@ -23,7 +23,9 @@ pub struct Remarks {
     pub is_generic: bool,
     /// Whether `token_subject()` is one of them. Otherwise it is null.
     pub has_subject: bool,
-    /// The number of those that are given.
+    /// How many calls of it were compiled.
+    pub subject_calls: usize,
+    /// The number of the parameters that are given.
     pub given: usize,
     /// Those that follow: the place of a text that is compared with a column, and the type of that column.
     pub converted: Vec<(usize, Type)>,

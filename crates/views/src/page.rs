@@ -217,6 +217,7 @@ impl Readable {
         let own = KeyRange {
             prefixes: range.prefixes.iter().filter(is_own).cloned().collect(),
             windows: (range.windows.0.max(kept), range.windows.1),
+            later: range.later.clone(),
         };
         RangeScan::new(&self.runs, shard, own, from, reading)
     }

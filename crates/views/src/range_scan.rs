@@ -67,6 +67,7 @@ impl Sink for PageRows<'_> {
 /// A position in the rows of a range.
 pub(crate) struct RangeScan<'s> {
     scan: Scan<'s>,
+    view: &'s View,
     range: KeyRange,
     /// The number of the prefixes that it has passed.
     passed: usize,
@@ -87,13 +88,14 @@ impl<'s> RangeScan<'s> {
         let from = range.prefixes.first().map_or(from, |first| from.max(first));
         let runs = runs.iter().filter(|run| run.bounds.meets(range.windows));
         let (scan, merger) = (Scan::new(runs, shard, from, reading)?, reading.view.merger());
-        Ok(Self { scan, range, passed: 0, group: Group::default(), merger })
+        Ok(Self { scan, view: reading.view, range, passed: 0, group: Group::default(), merger })
     }
 
     /// Adds rows to a sink until that is full. Returns the next key, if there is one.
     pub(crate) fn fill(&mut self, sink: &mut impl Sink) -> Result<Option<&[u8]>, TreeError> {
-        let Self { scan, range, passed, group, merger } = self;
+        let Self { scan, view, range, passed, group, merger } = self;
         let (mut prefixes, (first, last)) = (&range.prefixes[*passed..], range.windows);
+        let is_listed = |key: &[u8]| range.later.is_empty() || view.has_values(key, &range.later);
         let mut merged = Vec::new();
         while !sink.is_full() && scan.skip_to(&mut prefixes)?.is_some() {
             let (mut follows, mut failure) = (false, None);
@@ -104,6 +106,7 @@ impl<'s> RangeScan<'s> {
                 sink.count_read(row.key.len() + RECORD_BYTES + row.state.len());
                 if !row.state.is_empty()
                     && (first..=last).contains(&row.window)
+                    && (follows || is_listed(row.key))
                     && let Err(error) = sink.add(&row, std::mem::replace(&mut follows, true))
                 {
                     failure = Some(error);
@@ -115,7 +118,7 @@ impl<'s> RangeScan<'s> {
             if !has_taken && scan.next(group)? {
                 sink.count_read(group.bytes());
                 let window = View::window_of(&group.key);
-                if group.has_state() && (first..=last).contains(&window) {
+                if group.has_state() && (first..=last).contains(&window) && is_listed(&group.key) {
                     merged.clear();
                     group.merge(merger, &mut merged)?;
                     sink.add(&Single { key: &group.key, window, state: &merged }, false)?;

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -66,21 +66,17 @@ pub type Sent = (String, String);
 pub struct Http {
     agent: ureq::Agent,
     addr: SocketAddr,
-    /// The cluster's folder, whose admin makes that token when it is first needed.
+    /// The cluster's folder, which has that token.
     dir: Option<PathBuf>,
     reader: OnceLock<String>,
 }
 
-/// The token of a reader in the cluster with this folder. It is made once, and kept in the folder.
+/// The token of a reader in the cluster with this folder: that of the page, or a new one if `local up` has made none.
 fn reader_of(dir: &Path) -> String {
-    static MAKING: Mutex<()> = Mutex::new(());
-    let _alone = MAKING.lock().unwrap_or_else(PoisonError::into_inner);
-    let file = dir.join("test-reader.token");
-    std::fs::read_to_string(&file).unwrap_or_else(|_| {
-        let made = Cortado::at(dir, &["init", "token", "onlooker", "--role", "reader"]).run().ok();
-        std::fs::write(&file, made.stdout.trim()).expect("the folder can be written");
-        made.stdout.trim().to_owned()
-    })
+    let token = std::fs::read_to_string(dir.join("page.token")).unwrap_or_else(|_| {
+        Cortado::at(dir, &["init", "token", "onlooker", "--role", "reader"]).run().ok().stdout
+    });
+    token.trim().to_owned()
 }
 
 impl Cluster {

@@ -56,12 +56,25 @@ fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
         ("1", Some("1")),
         ("acme", None),
         ("100", Some("100")),
+        ("1.4", None),
+        ("1.0", None),
+        ("1e2", None),
+        ("14e-1", None),
     ] {
         assert_eq!(
             portal.derive(subject, 60).ask(Door::Http, "FROM billing.my_id").ok().as_deref(),
             row,
             "{subject}"
         );
+    }
+
+    gateway.sql(
+        "CREATE VIEW billing.my_part AS SELECT id FROM ids WHERE id = try_cast(split_part(token_subject(), ':', 2) AS int); \
+         GRANT SELECT ON billing.my_part TO portal",
+    );
+    for (subject, row) in [("eu:2", "2"), ("eu:2.4", "")] {
+        let rows = portal.derive(subject, 60).ask(Door::Http, "FROM billing.my_part");
+        assert_eq!(rows.as_deref(), Ok(row), "{subject}");
     }
 
     gateway.sql("GRANT ALL ON billing.prices TO portal");
@@ -139,6 +152,38 @@ fn a_derived_token_reads_only_views_that_use_its_subject() {
         }
         assert_eq!(acme.ask(Door::Http, "FROM billing.nested").as_deref(), Ok("7"));
         gateway.sql(&format!("REVOKE SELECT ON ALL TABLES IN SCHEMA billing FROM {grantee}"));
+    }
+}
+
+#[test]
+fn a_row_that_can_not_be_computed_fails_only_for_its_own_subject() {
+    let cluster = Cluster::up(1);
+    let (gateway, portal) = portal(&cluster);
+    let rate = "8470 / (4242 - sum(tokens)) AS rate FROM billing.usage GROUP BY ALL";
+    gateway.sql(&format!("CREATE MATERIALIZED VIEW billing.first AS SELECT subject, {rate}"));
+    gateway.sql(&format!("CREATE MATERIALIZED VIEW billing.second AS SELECT id, subject, {rate}"));
+    gateway.sql(&format!("CREATE VIEW billing.plain AS SELECT subject, {rate}"));
+    let [acme, zeta] = ["acme", "zeta"].map(|subject| portal.derive(subject, 3_600));
+    let sources = ["first", "second", "plain"].into_iter().flat_map(|view| {
+        ["", "billing.prices JOIN", "billing.prices LEFT JOIN"].map(|join| match join {
+            "" => format!("billing.{view}"),
+            _ => format!("{join} billing.{view} USING (subject)"),
+        })
+    });
+    for source in sources {
+        gateway.sql(&format!(
+            "CREATE OR REPLACE VIEW billing.my_rate AS SELECT rate::bigint AS rate FROM {source} WHERE subject = token_subject(); \
+             GRANT SELECT ON billing.my_rate TO portal"
+        ));
+        // The plan is kept from the third query on.
+        for _ in 0..3 {
+            assert_eq!(
+                acme.ask(Door::Http, "FROM billing.my_rate").as_deref(),
+                Ok("2"),
+                "{source}"
+            );
+        }
+        zeta.refused(Door::Http, "FROM billing.my_rate", "divided by zero");
     }
 }
 

@@ -236,6 +236,26 @@ impl View {
         }
     }
 
+    /// Whether a key has one of the listed values at each of some places; see `KeyRange::later`. A damaged key has them, so that its
+    /// reader fails.
+    #[must_use]
+    pub fn has_values(&self, mut key: &[u8], listed: &[(usize, Vec<Vec<u8>>)]) -> bool {
+        let keys = &self.plan.grouping.keys;
+        let count = keys.len() - usize::from(self.plan.window.is_some());
+        for (place, column) in keys[..count].iter().enumerate() {
+            let form =
+                if column.ty.is_bytes() { key::FirstKey::Bytes } else { key::FirstKey::Number };
+            let Some(value) = form.of(key) else { break };
+            let lacks =
+                |values: &[Vec<u8>]| values.binary_search_by(|own| own[..].cmp(value)).is_err();
+            if listed.iter().any(|(at, values)| *at == place && lacks(values)) {
+                return false;
+            }
+            key = &key[value.len()..];
+        }
+        true
+    }
+
     /// The window of a key, as a number that grows with time; `i64::MAX` without a window.
     #[must_use]
     #[inline]

@@ -81,9 +81,18 @@ impl Ranges {
         ranges
     }
 
-    fn add_keys(&mut self, view: &str, KeyRange { prefixes, windows }: KeyRange) {
-        let all =
-            self.keys.entry(view.to_owned()).or_insert(KeyRange { prefixes: Vec::new(), windows });
+    fn add_keys(&mut self, view: &str, KeyRange { prefixes, windows, later }: KeyRange) {
+        let first = || KeyRange { prefixes: Vec::new(), windows, later: later.clone() };
+        let all = self.keys.entry(view.to_owned()).or_insert_with(first);
+        all.later.retain_mut(|(place, values)| {
+            let Some((_, more)) = later.iter().find(|(other, _)| other == place) else {
+                return false;
+            };
+            values.extend(more.iter().cloned());
+            values.sort_unstable();
+            values.dedup();
+            is_short(values.iter())
+        });
         all.windows = (all.windows.0.min(windows.0), all.windows.1.max(windows.1));
         all.prefixes.extend(prefixes);
         all.prefixes.sort_unstable();
@@ -99,9 +108,13 @@ impl Ranges {
     }
 }
 
+fn is_short<'v>(values: impl Iterator<Item = &'v Vec<u8>>) -> bool {
+    values.map(Vec::len).sum::<usize>() <= PREFIX_BYTES
+}
+
 impl Filtered<'_> {
     fn keys(&self, view: &ViewTable) -> KeyRange {
-        let mut prefixes = KeyRange::all().prefixes;
+        let (mut prefixes, mut used) = (KeyRange::all().prefixes, 0);
         for values in view.keys.iter().map_while(|place| self.values(*place)) {
             let bytes = values.len() * prefixes.iter().map(Vec::len).sum::<usize>()
                 + prefixes.len() * values.iter().map(Vec::len).sum::<usize>();
@@ -112,8 +125,13 @@ impl Filtered<'_> {
                 Vec::from_iter(values.iter().map(|value| [&prefix[..], value].concat()))
             };
             prefixes = prefixes.iter().flat_map(longer).collect();
+            used += 1;
         }
-        KeyRange { prefixes, windows: self.bounds(view.window) }
+        let later = view.keys.iter().enumerate().skip(used).filter_map(|(at, place)| {
+            let values = self.values(*place).filter(|values| is_short(values.iter()))?;
+            Some((at, Vec::from_iter(values)))
+        });
+        KeyRange { prefixes, windows: self.bounds(view.window), later: later.collect() }
     }
 
     fn times(&self, stream: &StreamTable) -> Range<i64> {

@@ -36,6 +36,7 @@ impl Compiler<'_> {
         if is_null(expr) && !needs_value {
             return Ok(self.null(ty));
         }
+        let subject_calls = self.program.remarks.subject_calls;
         let node = match expr {
             Expr::Array(array) => self.array(&array.elem, ty.element())?,
             _ => self.expression(expr)?,
@@ -61,6 +62,11 @@ impl Compiler<'_> {
         if !lenient && let Some(subject) = self.converted_subject(node, ty) {
             return Ok(subject);
         }
+        let is_of_subject = self.program.remarks.subject_calls > subject_calls;
+        let node = match (self.ty(node), ty) {
+            (Type::Text, Type::Int) if is_of_subject => self.unless_fractional(node)?,
+            _ => node,
+        };
         // Both kinds are called `timestamp`.
         if self.ty(node).is_timestamp()
             && *to == DataType::Timestamp(None, TimezoneInfo::None)
@@ -69,6 +75,21 @@ impl Compiler<'_> {
             return Ok(node);
         }
         self.convert_to(node, ty, declared, lenient)
+    }
+
+    /// The same text, but no number if it has a point or an exponent. Its cast would round, and give the subject `7.4` the rows
+    /// of customer 7.
+    fn unless_fractional(&mut self, text: NodeId) -> Compiled {
+        const MARKS: &str = ".eE";
+        let is_whole = match self.program.literal(text) {
+            Some(Cell::Text(text)) => !text.iter().any(|byte| MARKS.as_bytes().contains(byte)),
+            _ => self.program.nodes[text].op == Op::Null,
+        };
+        if is_whole {
+            return Ok(text);
+        }
+        let (marks, others) = (self.text_literal(MARKS), self.text_literal("???"));
+        self.invoke("translate", &[text, marks, others])
     }
 
     /// Refuses the literals that PostgreSQL takes for no value of a type. The values of rows keep their released casts.

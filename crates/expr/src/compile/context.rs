@@ -60,6 +60,7 @@ impl Compiler<'_> {
     /// Compiles `token_subject()`, which a generic plan leaves open.
     pub(crate) fn subject(&mut self, name: &str, args: &[&Expr]) -> Compiled {
         exactly::<0>(name, args)?;
+        self.program.remarks.subject_calls += 1;
         let subject = match self.program.remarks.is_generic {
             true if self.program.remarks.has_subject => {
                 return Ok(self.program.parameter(Parameters::SUBJECT, Type::Text));

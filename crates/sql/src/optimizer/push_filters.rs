@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_expr::{NodeId, Op, fuel};
+use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
 use cortado_types::Type;
 
@@ -185,10 +185,47 @@ fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars)
             to_right.extend(implied(*node, &right, scalars));
         }
     }
+    if !scalars.barriers.is_empty() && !join.is_dependent {
+        if matches!(join.kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti) {
+            to_right.extend(across(&to_left, &own, &right, scalars));
+        }
+        if is_inner {
+            to_left.extend(across(&to_right, &own, &left, scalars));
+        }
+    }
     join.left = push(join.left.take(), to_left, scalars);
     join.right = push(join.right.take(), to_right, scalars);
     join.conditions = own;
     Relation::Join(join).filter(above)
+}
+
+/// The conditions `column = constant` of one side of a join, for the columns of the `other` side that its `keys` equate with theirs.
+/// So a view that hides rows computes nothing for the partners of those.
+fn across(
+    conditions: &[NodeId],
+    keys: &[NodeId],
+    other: &Columns,
+    scalars: &mut Scalars,
+) -> Vec<NodeId> {
+    let equated = |node: &NodeId| match *scalars.op(*node) {
+        Op::Compare(Comparison::Equal, a, b) if !scalars.is_fallible(*node) => vec![(a, b), (b, a)],
+        _ => Vec::new(),
+    };
+    let mut found = Vec::new();
+    for (column, constant) in conditions.iter().flat_map(equated) {
+        fuel::spend(keys.len());
+        if scalars.as_column(column).is_none() || !scalars.columns_of([constant]).is_empty() {
+            continue;
+        }
+        let partners = keys.iter().flat_map(equated).filter(|(own, partner)| {
+            *own == column
+                && scalars.ty(*partner) == scalars.ty(column)
+                && scalars.as_column(*partner).is_some_and(|partner| other.contains(&partner))
+        });
+        found
+            .extend(partners.map(|(_, partner)| Op::Compare(Comparison::Equal, partner, constant)));
+    }
+    found.into_iter().map(|op| scalars.logic(op)).collect()
 }
 
 /// The place of the condition that is the mark or its negation, and whether it is the mark.

@@ -48,8 +48,14 @@ pub fn snapshot() -> Snapshot {
 }
 
 pub(super) fn requests() -> [ViewRequest; 6] {
-    let (view, range) =
-        (ViewId(2), KeyRange { prefixes: vec![vec![3], vec![8]], windows: (-4, 5) });
+    let (view, range) = (
+        ViewId(2),
+        KeyRange {
+            prefixes: vec![vec![3], vec![8]],
+            windows: (-4, 5),
+            later: vec![(1, vec![vec![0]])],
+        },
+    );
     [
         ViewRequest::Create(view_spec()),
         ViewRequest::Drop(view),
