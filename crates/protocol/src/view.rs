@@ -201,13 +201,16 @@ pub struct KeyRange {
     pub prefixes: Vec<Vec<u8>>,
     /// Their least and their greatest window.
     pub windows: (i64, i64),
+    /// For some keys behind those prefixes: the key's place, and its encoded values in ascending order. Other rows are read, but
+    /// not computed, so they can't make a query fail.
+    pub later: Vec<(usize, Vec<Vec<u8>>)>,
 }
 
 impl KeyRange {
     /// All rows.
     #[must_use]
     pub fn all() -> Self {
-        Self { prefixes: vec![Vec::new()], windows: (i64::MIN, i64::MAX) }
+        Self { prefixes: vec![Vec::new()], windows: (i64::MIN, i64::MAX), later: Vec::new() }
     }
 }
 
