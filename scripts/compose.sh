@@ -5,13 +5,12 @@
 #
 #   scripts/compose.sh [N]                       5 nodes if not given
 #   COMPOSE_DIR=/elsewhere scripts/compose.sh    folder of certificates and profile, not ./compose
-#   REVIVER=none scripts/compose.sh              without the engine's socket in the containers
+#   REVIVER=none scripts/compose.sh              without the service that has the engine's socket
 #   IMAGE=registry/cortado scripts/compose.sh    this image, instead of one that is built here
 #   COMPOSE_FILE=/elsewhere/c.yml scripts/compose.sh   path of the compose file; - is stdout
 #   CLUSTER_NAME, FIRST_PORT, HTTP_PORT, PG_PORT, DOCKER_SOCKET, CORTADO_ALLOW_CHAOS=true: see below
 #
-# The nodes bring each other back through the engine's socket, which gives the rights of root on
-# this host; see docs/reference/security.md. Works with `docker compose` and with docker-compose 1.29.
+# Works with `docker compose` and with docker-compose 1.29.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -60,15 +59,20 @@ write() {
 # A cluster of $nodes nodes on this host, written by scripts/compose.sh. Run the script again
 # instead of editing this file.
 #
-#   docker compose up     or docker-compose up, from 1.29
+#   docker compose up           or docker-compose up, from 1.29
+#   docker compose logs page    the address of the live page, with a token
+#
+# To restart all nodes with the programs of this checkout, and keep their data:
+#
+#   docker compose build && docker compose kill -s SIGINT && docker compose up -d --force-recreate
 #
 # The live page of node-N is at the port HTTP_PORT_N of this host, by default from $http_port on, and its
 # PostgreSQL port at PG_PORT_N, from $pg_port on. If a port is taken, set its variable in the environment
 # or in the file .env.
 #
 # The service init makes certificates, configurations and the profile for clients in $dir,
-# unless they exist, prints what it did, and ends. The nodes bring each other back through the
-# engine's socket, which gives the rights of root on this host; see docs/reference/security.md.
+# unless they exist, prints what it did, and ends. No node has the engine's socket; see
+# docs/reference/security.md.
 
 x-cortado: &cortado
 $(image)
@@ -78,20 +82,18 @@ $(image)
 
 x-node: &node
   <<: *cortado
-  depends_on: {init: {condition: service_completed_successfully}}
-  user: '$node_id:$node_id'
+  depends_on:
+    init: {condition: service_completed_successfully}
 YAML
-    if [[ $reviver == docker ]]; then
-        cat <<'YAML'
-  # The group that may open the engine's socket differs between hosts. These are the usual ones; set
-  # DOCKER_GID for another one. A node that can't open the socket logs the group's number and
-  # revives no other node.
-  group_add: ['0', '105', '998', '${DOCKER_GID:-999}']
-YAML
-    fi
+    [[ $reviver != docker ]] || echo '    reviver: {condition: service_started}'
     cat <<YAML
+  user: '$node_id:$node_id'
   # More than drain_seconds: peers would revive a node that is killed while it hands over.
   stop_grace_period: 30s
+
+# The ports are published on this host's loopback only, so they do without TLS, and a browser opens
+# the page without a warning. If you publish them further, set http_cert and remove this permission.
+x-ports: &ports {CORTADO_PG_PORT: '5432', CORTADO_HTTP_PLAIN_TEXT: 'true'}
 
 services:
   init:
@@ -108,6 +110,21 @@ YAML
     healthcheck: {disable: true}
     volumes: ['$dir:/compose']
 YAML
+    [[ $reviver != docker ]] || cat <<YAML
+
+  # The only service with the engine's socket. It inspects, kills and starts this cluster's nodes when
+  # their supervisor asks for that, and does nothing else.
+  reviver:
+    <<: *cortado
+    depends_on: {init: {condition: service_completed_successfully}}
+    command: [reviver, --cluster, '$name', --engine, /var/run/docker.sock]
+    # Root owns the engine's socket, whose group differs between hosts. The nodes' group gets the new socket.
+    user: '0:$node_id'
+    network_mode: none
+    healthcheck: {disable: true}
+    restart: unless-stopped
+    volumes: ['$socket:/var/run/docker.sock', 'reviver:/run/cortado']
+YAML
     for ((k = 1; k <= nodes; k++)); do
         cat <<YAML
 
@@ -116,16 +133,28 @@ YAML
     hostname: node-$k
     labels: {cortado.cluster: '$name', cortado.node: node-$k}
     ports: ['$(port "$k"):7402/udp', '$(http "$k"):7403', '$(postgres "$k"):5432']
-    environment: {CORTADO_PG_PORT: '5432', CORTADO_PG_ADVERTISE: '$(postgres "$k")'}
+    environment: {<<: *ports, CORTADO_PG_ADVERTISE: '$(postgres "$k")'}
     volumes:
       - '$dir/node-$k:/etc/cortado:ro'
       - 'data-$k:/data'
 YAML
-        [[ $reviver != docker ]] || echo "      - '$socket:/var/run/docker.sock'"
+        [[ $reviver != docker ]] || echo "      - 'reviver:/run/cortado:ro'"
     done
     local addresses
     addresses=$(for ((k = 1; k <= nodes; k++)); do echo "node-$k:7402"; done | paste -sd,)
     cat <<YAML
+
+  # Prints the address of the live page, with a token that only reads, and ends.
+  page:
+    <<: *cortado
+    depends_on: [$(for ((k = 1; k <= nodes; k++)); do echo "node-$k"; done | paste -sd,)]
+    entrypoint: [/cortado, --cluster, /compose, --own-addresses, --connect, '$addresses', --timeout, '300']
+    command: [init, page, 'http://$(http 1)', --token-file, /data/page.token]
+    # Reads the key of the profile, which belongs to the user who calls compose.
+    user: '0:0'
+    cap_add: [DAC_OVERRIDE]
+    healthcheck: {disable: true}
+    volumes: ['$dir/client:/compose:ro', 'page:/data']
 
   # With \`--profile events\`: makes the stream of events, and publishes synthetic ones. A publisher
   # that is started again goes on under its name.
@@ -135,7 +164,6 @@ YAML
     depends_on: {init: {condition: service_completed_successfully}}
     entrypoint: [/cortado, --cluster, /compose, --own-addresses, --connect, '$addresses']
     command: [events, start, --window, '\${WINDOW:-5s}', --regions, '\${REGIONS:-norte,sur,centro,este,oeste}']
-    # Reads the key of the profile, which belongs to the user who calls compose.
     user: '0:0'
     cap_add: [DAC_OVERRIDE]
     healthcheck: {disable: true}
@@ -162,6 +190,8 @@ YAML
 YAML
     echo
     echo 'volumes:'
+    echo '  page:'
+    [[ $reviver != docker ]] || echo '  reviver:'
     for ((k = 1; k <= nodes; k++)); do echo "  data-$k:"; done
 }
 
@@ -174,5 +204,6 @@ cat <<TEXT
 $nodes nodes in $file
   scripts/image.sh                the image, where none can be fetched
   docker-compose up -d            (or docker compose up -d); the profile will be $dir
+  docker-compose logs page        the address of the live page, with a token
   cortado --cluster $dir nodes
 TEXT

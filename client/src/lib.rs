@@ -21,6 +21,7 @@ pub mod job;
 mod letters;
 #[cfg(target_os = "linux")]
 pub mod local;
+mod page;
 mod parts;
 pub mod publish;
 mod replay;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use crate::config::{Command, Flags, Settings};
 use crate::driver::Stop;
+use crate::supervision::revive::service;
 use crate::system::priority::step_back;
 use crate::system::{confinement, machine};
 use crate::telemetry::error_text::sentence;
@@ -38,11 +39,11 @@ pub fn main() -> ExitCode {
         );
         return ExitCode::SUCCESS;
     }
-    if flags.command == Some(Command::ReadDataset) {
-        return read_dataset();
-    }
-    if let (Some(Command::Health { ready }), Some(data)) = (flags.command, &flags.data) {
-        return health(data, ready);
+    match (&flags.command, &flags.data) {
+        (Some(Command::ReadDataset), _) => return read_dataset(),
+        (Some(Command::Reviver(service)), _) => return reviver(&flags, service),
+        (Some(Command::Health { ready }), Some(data)) => return health(data, *ready),
+        _ => {}
     }
     let mut settings = match Settings::load(&flags) {
         Ok(settings) => settings,
@@ -57,11 +58,26 @@ pub fn main() -> ExitCode {
     }
     machine::reserve_files();
     let log = Log::start(settings.log_format, settings.node.as_str(), &settings.log);
+    if settings.docker_host.is_some() {
+        tracing::warn!(
+            "docker_host has no effect: remove it; nodes ask `cortado-node reviver` at reviver_socket"
+        );
+    }
     if let Err(error) = settings.find_own_address() {
         complain(&error);
         return ExitCode::from(2);
     }
-    match run(&flags, settings, &log) {
+    exit_code(run(&flags, settings, &log))
+}
+
+/// Runs the service that restarts the containers of nodes.
+fn reviver(flags: &Flags, service: &service::Flags) -> ExitCode {
+    let _log = Log::start(flags.log_format.unwrap_or_default(), "reviver", "info");
+    exit_code(service::run(service))
+}
+
+fn exit_code(ended: anyhow::Result<()>) -> ExitCode {
+    match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             complain(&error);

@@ -1,5 +1,5 @@
 //! Clusters in containers, made as users make them: with `scripts/compose.sh` and `docker compose`,
-//! or `docker-compose`. The nodes bring each other back through the engine's socket.
+//! or `docker-compose`. The nodes bring each other back through the service `reviver`.
 //!
 //! Names and ports are free ones. After a test, its containers, network and volumes are removed,
 //! and nothing else is ever touched. If the test failed, the end of each node's log is printed
@@ -14,6 +14,7 @@ mod janitor;
 mod nodes;
 mod own_engine;
 mod proxy;
+mod release;
 mod repository;
 
 pub use healing::Hit;
@@ -21,4 +22,5 @@ pub use image::run_client;
 use nodes::WHOLE;
 pub use nodes::{Containers, State, compose_config, compose_files};
 pub use own_engine::OwnEngine;
+pub use release::Former;
 pub use repository::repository;

@@ -1,4 +1,4 @@
-//! `cortado init client`, `init token`, `tokens` and `revoke`.
+//! `cortado init client`, `init token`, `init page`, `tokens` and `revoke`.
 
 use std::path::Path;
 
@@ -48,6 +48,24 @@ pub(super) async fn token(
     }
     let value = json!({ "id": id, "name": name, "role": role, "streams": streams, "expires_ms": expires_ms, "token": made.text });
     output.show(&value, |_| made.text.clone())
+}
+
+pub(super) async fn page(
+    cluster: &Cluster,
+    node: &str,
+    token_file: &Path,
+    output: Output,
+) -> Result<(), Error> {
+    let host = node.strip_prefix("http://").or_else(|| node.strip_prefix("https://"));
+    if host.is_none_or(|host| host.is_empty() || host.contains(['#', '?'])) {
+        return Err(Error::BadInput(format!(
+            "'{node}' is no URL of a node: expected for example http://127.0.0.1:5000"
+        )));
+    }
+    let token = crate::page::token(cluster, token_file).await?;
+    // A browser sends the fragment to no server.
+    let url = format!("{}/#token={token}", node.trim_end_matches('/'));
+    output.show(&json!({ "url": url }), |_| url.clone())
 }
 
 pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Error> {

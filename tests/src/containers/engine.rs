@@ -1,7 +1,6 @@
 //! The container engine of this machine, used through its command line, as users do.
 
 use std::env;
-use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -9,9 +8,6 @@ use std::process::{Command, Stdio};
 const SOCKET: &str = "/var/run/docker.sock";
 /// If this variable is `1`, the tests fail on a machine without an engine.
 const REQUIRED: &str = "CORTADO_REQUIRE_DOCKER";
-
-/// Groups of sockets that every compose file names.
-const USUAL_GROUPS: [u32; 4] = [0, 105, 998, 999];
 
 /// An engine that answers.
 #[derive(Clone, Debug)]
@@ -57,12 +53,7 @@ impl Engine {
 
     /// The beginning of a `docker compose` command.
     pub(super) fn compose(&self) -> Command {
-        let mut compose = command(self.compose);
-        let socket = std::fs::metadata(&self.socket).expect("it was there");
-        if !USUAL_GROUPS.contains(&socket.gid()) {
-            compose.env("DOCKER_GID", socket.gid().to_string());
-        }
-        compose
+        command(self.compose)
     }
 }
 

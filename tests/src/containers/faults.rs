@@ -21,11 +21,11 @@ impl Containers {
         });
     }
 
-    /// A node's process, which can be killed without the engine. Works only if the engine uses this
+    /// A service's process, which can be killed without the engine. Works only if the engine uses this
     /// process namespace.
     #[must_use]
     pub fn process(&self, name: &str) -> Pid {
-        let pid = docker(&["inspect", "--format", "{{.State.Pid}}", &self.state(name).id]);
+        let pid = docker(&["inspect", "--format", "{{.State.Pid}}", &self.container_of(name)]);
         let pid = pid.parse().ok().and_then(Pid::from_raw);
         pid.unwrap_or_else(|| panic!("{name} does not run"))
     }

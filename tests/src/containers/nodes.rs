@@ -1,7 +1,7 @@
 //! The nodes of a cluster as containers.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,9 +18,13 @@ use super::repository::repository;
 use super::{engine, image, proxy};
 use crate::cluster::{Client, Coffee, Turn, path_text, wait_for};
 
-/// `scripts/compose.sh`, independent of this process's environment.
-fn compose_script() -> Command {
-    let mut script = Command::new(repository().join("scripts/compose.sh"));
+/// The script that writes compose files.
+const SCRIPT: &str = "scripts/compose.sh";
+
+/// Such a script, independent of this process's environment.
+fn compose_script(file: &Path) -> Command {
+    let mut script = Command::new("bash");
+    script.arg(file);
     let path = std::env::var_os("PATH").unwrap_or_default();
     script.env_clear().env("PATH", path);
     script
@@ -32,7 +36,7 @@ fn compose_script() -> Command {
 /// If the script fails, or there is no such file.
 #[must_use]
 pub fn compose_files(nodes: usize) -> [String; 2] {
-    let mut script = compose_script();
+    let mut script = compose_script(&repository().join(SCRIPT));
     script.arg(nodes.to_string()).env("COMPOSE_FILE", "-");
     let written = run(&mut script).unwrap_or_else(|why| panic!("{why}"));
     let kept = std::fs::read_to_string(repository().join("docker-compose.yml"));
@@ -93,8 +97,8 @@ pub struct State {
     pub address: String,
     /// Seconds that it may take to stop.
     pub stop_seconds: Option<i64>,
-    /// Whether its rights are minimal: not root, only its volume is writable, no capabilities, and
-    /// no way to get any.
+    /// Whether its rights are minimal: not root, only its volume is writable, no capabilities, no
+    /// way to get any, no further group, and no socket of the engine.
     pub confined: bool,
 }
 
@@ -105,9 +109,9 @@ impl Containers {
     /// If the cluster does not start, like all methods here: a test can't continue then.
     #[must_use]
     pub fn up(nodes: usize) -> Option<Self> {
-        let mut cluster = Self::prepare(nodes)?;
-        let socket = cluster.engine.socket.clone();
-        cluster.make(&socket, "");
+        let cluster = Self::prepare(nodes)?;
+        cluster.write_file(nodes, &cluster.engine.socket);
+        cluster.start_all();
         Some(cluster)
     }
 
@@ -116,10 +120,13 @@ impl Containers {
     pub fn up_behind_proxy(nodes: usize) -> Option<Self> {
         let mut cluster = Self::prepare(nodes)?;
         let proxy = EngineProxy::open_in(&cluster.path("engine"), &cluster.engine.socket);
-        let setting = format!("docker_host = 'unix:///var/run/docker.sock/{}'\n", proxy::SOCKET);
-        let folder = proxy.folder().to_owned();
+        cluster.write_file(nodes, proxy.folder());
         cluster.proxy = Some(proxy);
-        cluster.make(&folder, &setting);
+        let text = std::fs::read_to_string(cluster.file()).expect("it was written");
+        let flag = "--engine, /var/run/docker.sock";
+        let text = text.replace(flag, &format!("{flag}/{}", proxy::SOCKET));
+        std::fs::write(cluster.file(), text).expect("it can be written");
+        cluster.start_all();
         Some(cluster)
     }
 
@@ -157,11 +164,14 @@ impl Containers {
         self.await_whole();
     }
 
-    fn write_file(&self, nodes: usize, socket: &Path) {
-        let image = image::ensure();
+    pub(super) fn write_file(&self, nodes: usize, socket: &Path) {
+        self.write_file_by(&repository().join(SCRIPT), &image::ensure(), nodes, socket);
+    }
+
+    pub(super) fn write_file_by(&self, script: &Path, image: &str, nodes: usize, socket: &Path) {
         // The files in it get the owner of this folder.
         std::fs::create_dir_all(self.dir()).expect("a folder can be made");
-        let mut script = compose_script();
+        let mut script = compose_script(script);
         script
             .arg(nodes.to_string())
             .env("COMPOSE_DIR", self.dir())
@@ -173,20 +183,6 @@ impl Containers {
             .env("DOCKER_SOCKET", socket)
             .env("IMAGE", image);
         run(&mut script).unwrap_or_else(|why| panic!("{why}"));
-    }
-
-    /// Writes the compose file and starts the nodes, with `settings` in their configuration.
-    pub(super) fn make(&mut self, socket: &Path, settings: &str) {
-        self.write_file(self.nodes, socket);
-        if !settings.is_empty() {
-            let _ = self.compose(&["up", "init"]);
-            for name in self.names() {
-                let file = self.dir().join(name).join("node.toml");
-                let text = std::fs::read_to_string(&file).expect("a node has a configuration");
-                std::fs::write(&file, format!("{settings}{text}")).expect("it can be written");
-            }
-        }
-        self.start_all();
     }
 
     /// Runs `docker compose up`, and waits until the cluster is whole.
@@ -219,6 +215,33 @@ impl Containers {
     #[must_use]
     pub fn greeting(&self) -> String {
         self.compose(&["logs", "--no-color", "init"])
+    }
+
+    /// The address and the token of the last URL that `docker compose up` has printed. Waits for that service's end.
+    #[must_use]
+    pub fn page(&self) -> (SocketAddr, String) {
+        let id = self.container_of("page");
+        let ended = || docker(&["inspect", "--format", "{{.State.Status}}", &id]) == "exited";
+        wait_for("the service page to end", WHOLE, || ended().then_some(()));
+        let said = self.compose(&["logs", "--no-color", "page"]);
+        let url = said.rsplit_once("http://").and_then(|(_, url)| url.split_whitespace().next());
+        let parts = url.and_then(|url| url.split_once("/#token="));
+        let (address, token) = parts.unwrap_or_else(|| panic!("no URL in: {said}"));
+        (address.parse().expect("an address"), token.to_owned())
+    }
+
+    /// The id of the container of any service.
+    pub(super) fn container_of(&self, service: &str) -> String {
+        let project = format!("label=com.docker.compose.project={}", self.name);
+        let service = format!("label=com.docker.compose.service={service}");
+        docker(&["ps", "-aq", "--filter", &project, "--filter", &service])
+    }
+
+    /// The address of a node for HTTP clients on this machine.
+    #[must_use]
+    pub fn http_address(&self, name: &str) -> SocketAddr {
+        let number: u16 = name.trim_start_matches("node-").parse().expect("a node's name");
+        (Ipv4Addr::LOCALHOST, self.first_port + number).into()
     }
 
     pub(super) fn file(&self) -> PathBuf {
@@ -366,7 +389,7 @@ impl Drop for Containers {
         if !std::thread::panicking() {
             return;
         }
-        let ours = format!("label=cortado.cluster={}", self.name);
+        let ours = format!("label=com.docker.compose.project={}", self.name);
         let all = engine::try_docker(&["ps", "-a", "--filter", &ours, "--format", "{{.Names}}"]);
         for name in all.unwrap_or_default().lines() {
             let mut logs = Command::new("docker");
@@ -388,6 +411,8 @@ fn is_confined(found: &Value) -> bool {
         && host["Privileged"] == false
         && host["CapDrop"] == serde_json::json!(["ALL"])
         && host["CapAdd"].is_null()
+        && host["GroupAdd"].is_null()
+        && !found["Mounts"].to_string().contains("docker.sock")
         && host["SecurityOpt"] == serde_json::json!(["no-new-privileges:true"])
 }
 

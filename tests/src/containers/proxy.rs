@@ -17,8 +17,8 @@ pub(super) const SOCKET: &str = "engine.sock";
 /// Bytes that are copied at a time.
 const CHUNK_BYTES: usize = 1 << 14;
 
-/// A socket in a folder of its own. The nodes mount the folder, because a recreated socket would be
-/// another file for those that have mounted the old one.
+/// A socket in a folder of its own. The service `reviver` mounts the folder, because a recreated
+/// socket would be another file than the one that it has mounted.
 #[derive(Debug)]
 pub(super) struct EngineProxy {
     runtime: Runtime,

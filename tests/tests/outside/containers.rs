@@ -3,14 +3,16 @@
 //!
 //! Without an engine, the tests print that they were skipped; `CORTADO_REQUIRE_DOCKER=1` makes that
 //! a failure. `CORTADO_LONG=1` runs the long form: five rounds of restarts, and an engine that is
-//! gone or hangs for 30 s.
+//! gone or hangs for 30 s. `CORTADO_UPGRADE_FROM=ed6a1c2` makes the restart of all nodes an upgrade
+//! from that release.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use serde_json::json;
 use tests::cluster::{Coffee, Http, Shape, alongside, job_id, path_text, wait_for};
 use tests::containers::{Containers, Hit, compose_config, compose_files, repository};
 
@@ -27,6 +29,27 @@ fn during_upload(cluster: &Containers, data: &Coffee, job: u64, fault: impl FnOn
     let job = job_id(job);
     let run = cluster.run_coffee(data.dir(), &job, &job);
     data.upload_through(cluster, &job, run, |_| fault(&job));
+}
+
+/// Checks that the printed URL opens the page, and that its token only reads. Returns the token.
+fn check_page(cluster: &Containers) -> String {
+    let (address, token) = cluster.page();
+    let (http, bearer) = (Http::at(address), format!("Bearer {token}"));
+    assert!(http.get("/").body.contains("<title>"));
+    let status = |method, path, headers: &[_], body: &str| {
+        http.send(method, path, headers, body.as_bytes()).status
+    };
+    let shown = [("Authorization", bearer.as_str())];
+    wait_for("the token to be known", 20, || {
+        (status("GET", "/api/v1/streams", &shown, "") == 200).then_some(())
+    });
+    assert_eq!(status("POST", "/api/v1/sql", &shown, "CREATE TABLE t (a int)"), 403);
+    // A node can't tell this host from another container: neither comes from its loopback.
+    for path in ["/api/v1/streams", "/api/v1/jobs"] {
+        assert_eq!(status("GET", path, &[], ""), 401, "{path}");
+    }
+    assert_eq!(status("POST", "/api/v1/sql", &[], "SELECT 1"), 401);
+    token
 }
 
 /// Kills nodes and waits until they are back.
@@ -53,6 +76,17 @@ fn only_the_service_init_mounts_the_authority() {
 }
 
 #[test]
+fn only_a_service_without_a_network_has_the_socket_of_the_engine() {
+    let [written, _] = compose_files(5);
+    let with_socket: Vec<_> =
+        written.split("\n\n").filter(|service| service.contains("docker.sock")).collect();
+    let [service] = with_socket[..] else { panic!("{with_socket:?}") };
+    assert!(service.contains("\n  reviver:\n") && service.contains("network_mode: none"));
+    assert!(!service.contains("cap_add") && !service.contains("./compose"), "{service}");
+    assert_eq!(written.matches("'reviver:/run/cortado:ro'").count(), 5);
+}
+
+#[test]
 fn one_service_builds_the_image_and_a_variable_moves_a_page() {
     let Some(config) = compose_config(&[("HTTP_PORT_1", "5010"), ("HTTP_PORT_2", "")]) else {
         return;
@@ -61,9 +95,9 @@ fn one_service_builds_the_image_and_a_variable_moves_a_page() {
     let services = config.split("\nx-").next().unwrap();
     assert_eq!(services.matches(" build:").count(), 1, "{config}");
     assert!(services.contains("127.0.0.1:5010,127.0.0.1:5001,"), "{config}");
-    // Once as the published port, and once as the address that the node announces.
+    // As the published port, as the address that the node announces, and in the URL that is printed.
     let ports = services.lines().filter(|line| !line.contains("context:"));
-    assert_eq!(ports.filter(|line| line.contains("5010")).count(), 2, "{config}");
+    assert_eq!(ports.filter(|line| line.contains("5010")).count(), 3, "{config}");
 }
 
 #[test]
@@ -128,8 +162,10 @@ fn compose_alone_makes_a_cluster_and_says_where_it_is() {
         port.read_exact(&mut answer).unwrap();
         assert!(answer.ends_with(b"SCRAM-SHA-256"), "{answer:?}");
     }
-    // A second start changes no file and restarts no node.
+    // A second start changes no file, restarts no node and makes no token.
+    let token = check_page(&cluster);
     cluster.start_all();
+    assert_eq!(cluster.page().1, token);
     assert!(cluster.greeting().contains("there already"), "{}", cluster.greeting());
     assert_eq!((["node-1", "node-2"].map(key), cluster.states()), (keys, nodes));
     cluster.start_events();
@@ -252,6 +288,59 @@ fn nodes_are_restarted_one_after_the_other_under_load() {
         cluster.events().iter().all(|seen| seen["event"] != "reviving"),
         "who was stopped stays down"
     );
+}
+
+#[test]
+fn all_nodes_are_restarted_with_the_new_programs_under_load() {
+    let Some((cluster, former)) = Containers::up_as_before(3) else { return };
+    let _ = former.cortado(&[
+        "sql",
+        "CREATE STREAM usage (id text, time timestamp, units bigint, PRIMARY KEY (id))
+           WITH (time = 'time', retention = '36500d');
+         CREATE MATERIALIZED VIEW total AS SELECT count(*) AS events, sum(units) AS units FROM usage",
+    ]);
+    let token = former.cortado(&["init", "token", "shop", "--role", "admin"]);
+    let bearer = format!("Bearer {token}");
+    let headers = [("Authorization", bearer.as_str()), ("Content-Type", "application/json")];
+    let nodes: Vec<_> = cluster.names().iter().map(|name| cluster.http_address(name)).collect();
+    let sent = AtomicU64::new(0);
+    // Like a sender of bills: it repeats each event at the next node until one has acknowledged it.
+    let post = |over: &AtomicBool| {
+        let (mut nodes, mut longest) = (nodes.iter().cycle(), Duration::ZERO);
+        while !over.load(Ordering::Relaxed) {
+            let (number, began) = (sent.load(Ordering::Relaxed) + 1, Instant::now());
+            let event = json!({ "id": number.to_string(), "time": "2025-10-07T09:15:00Z", "units": number });
+            wait_for("an event to be acknowledged", 180, || {
+                let (http, path) = (Http::at(*nodes.next()?), "/api/v1/streams/usage/events");
+                let answer = http.try_send("POST", path, &headers, event.to_string().as_bytes())?;
+                (answer.status == 200).then_some(())
+            });
+            longest = longest.max(began.elapsed());
+            sent.store(number, Ordering::Relaxed);
+        }
+        longest
+    };
+    let await_more = || {
+        let wanted = sent.load(Ordering::Relaxed) + 50;
+        wait_for("more events", 180, || (sent.load(Ordering::Relaxed) >= wanted).then_some(()));
+    };
+    cluster.check_out();
+    let before = cluster.states();
+    let ((), longest) = alongside(post, || {
+        await_more();
+        cluster.restart_all();
+        await_more();
+    });
+    println!("all nodes are restarted: posts have paused for {:.2} s", longest.as_secs_f32());
+    cluster.await_whole();
+    for (name, state) in cluster.states() {
+        assert!(state.confined && state.id != before[&name].id, "{name}: {state:?}");
+    }
+    let sent = sent.into_inner();
+    let total = cluster.cortado(&["sql", "--format", "csv", "FROM total"]).run().ok().stdout;
+    assert_eq!(total, format!("events,units\n{sent},{}\n", sent * (sent + 1) / 2));
+    check_page(&cluster);
+    kill(&cluster, "a node is killed after the restart", &["node-2"]);
 }
 
 #[test]

@@ -99,6 +99,13 @@ fn a_node_that_is_killed_while_the_engine_is_away_is_brought_back() {
     });
     let troubles = troubles(&cluster);
     assert!(troubles.keys().eq(["member_down", "reviving"]), "{troubles:?}");
+    // The engine brings back the service that brings back the nodes.
+    let processes = ["reviver", "node-1"].map(|name| cluster.process(name));
+    let hit = Hit::now(&cluster, "the reviver and a node are killed");
+    for process in processes {
+        kill_process(process, Signal::KILL).expect("it runs");
+    }
+    hit.await_back(&cluster, &["node-1"]);
 }
 
 #[test]

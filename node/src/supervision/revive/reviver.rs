@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::io;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +44,12 @@ pub enum ReviveError {
     /// The engine can't be reached, or has refused.
     #[error("the container engine: {0}")]
     Engine(Box<bollard::errors::Error>),
+    /// The service that has the engine's socket gives this reason.
+    #[error("{0}")]
+    Refused(String),
+    /// That service can't be reached at this socket, or is silent. It may still carry the request out.
+    #[error("`cortado-node reviver` does not answer at {path}: {1}; start that service", path = .0.display())]
+    NoService(PathBuf, io::Error),
     /// The system has refused, or the engine's socket or answer is of no use.
     #[error(transparent)]
     System(#[from] io::Error),

@@ -207,6 +207,6 @@ async fn none_does_nothing() {
 
 #[test]
 fn an_unknown_reviver_is_named() {
-    let error = named("magic", Path::new("."), "", "").err().unwrap();
+    let error = named("magic", Path::new("."), Path::new("")).err().unwrap();
     assert!(error.to_string().contains("magic"), "{error}");
 }

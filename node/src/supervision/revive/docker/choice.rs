@@ -1,17 +1,23 @@
-//! Chooses a node's container. Its two labels are not enough: `compose run` copies them, and another
-//! checkout uses the same ones.
+//! Chooses the containers that the service may touch. The labels of cluster and node are not enough: `compose run`
+//! copies them, and another checkout uses the same ones.
+
+use std::collections::HashMap;
 
 use bollard::models::ContainerSummary;
 use cortado_protocol::NodeId;
 
 use crate::supervision::revive::reviver::ReviveError;
 
+/// The label with the name of a container's cluster.
+const CLUSTER_LABEL: &str = "cortado.cluster";
 /// The label with the name of a container's node.
-pub(super) const NODE_LABEL: &str = "cortado.node";
+const NODE_LABEL: &str = "cortado.node";
 /// The label with the name of a container's Compose project.
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The label that is `True` for a container of `compose run`.
 const ONE_OFF_LABEL: &str = "com.docker.compose.oneoff";
+
+type Labels = HashMap<String, String>;
 
 /// The id of this process's container, from the text of `/proc/self/mountinfo` (proc(5)). The engine mounts
 /// `/etc/hostname` from a folder that has the id as its name.
@@ -24,63 +30,53 @@ pub(super) fn own_container(mounts: &str) -> Option<&str> {
     source.rsplit('/').find(|name| name.len() == 64 && name.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
-/// The id of the container of `node` among `all` with the cluster's label. `own` is the id of the caller's.
-pub(super) fn container_of(
-    node: NodeId,
-    all: &[ContainerSummary],
-    own: Option<&str>,
-) -> Result<String, ReviveError> {
-    let own = own.and_then(|own| all.iter().find(|container| container.id.as_deref() == Some(own)));
-    let project = own.and_then(|own| label(own, PROJECT_LABEL));
-    let ids: Vec<_> = all
-        .iter()
-        .filter(|container| label(container, NODE_LABEL) == Some(node.as_str()))
-        .filter(|container| label(container, ONE_OFF_LABEL) != Some("True"))
-        .filter(|container| {
-            project.zip(label(container, PROJECT_LABEL)).is_none_or(|(ours, its)| ours == its)
-        })
-        .filter_map(|container| container.id.as_deref())
-        .collect();
-    match ids[..] {
-        [id] => Ok(id.to_owned()),
-        [] => Err(ReviveError::NoContainer(node)),
-        _ => {
-            Err(ReviveError::SeveralContainers(node, ids.into_iter().map(str::to_owned).collect()))
-        }
-    }
+/// The nodes of one cluster in the service's own Compose project. A service of no project has those of no project.
+#[derive(Clone, Debug)]
+pub(super) struct Scope {
+    cluster: String,
+    project: Option<String>,
 }
 
-fn label<'a>(container: &'a ContainerSummary, name: &str) -> Option<&'a str> {
-    container.labels.as_ref()?.get(name).map(String::as_str)
+impl Scope {
+    /// `own` are the labels of the service's container.
+    pub(super) fn new(cluster: &str, own: &Labels) -> Self {
+        Self { cluster: cluster.to_owned(), project: own.get(PROJECT_LABEL).cloned() }
+    }
+
+    /// A filter for the engine. It only shortens the answers: [`Self::node_of`] decides.
+    pub(super) fn filter(&self) -> String {
+        format!("{CLUSTER_LABEL}={}", self.cluster)
+    }
+
+    /// The node that a container with these labels is; `None` if it must not be touched.
+    pub(super) fn node_of(&self, labels: &Labels) -> Option<NodeId> {
+        let is_ours = labels.get(CLUSTER_LABEL) == Some(&self.cluster)
+            && labels.get(PROJECT_LABEL) == self.project.as_ref()
+            && labels.get(ONE_OFF_LABEL).is_none_or(|value| value != "True");
+        labels.get(NODE_LABEL).filter(|_| is_ours)?.parse().ok()
+    }
+
+    /// The id of the container of `node` among `all`.
+    pub(super) fn container_of(
+        &self,
+        node: NodeId,
+        all: &[ContainerSummary],
+    ) -> Result<String, ReviveError> {
+        let its = all.iter().filter(|container| {
+            container.labels.as_ref().and_then(|labels| self.node_of(labels)) == Some(node)
+        });
+        let mut ids: Vec<_> = its.filter_map(|container| container.id.clone()).collect();
+        match ids.len() {
+            0 => Err(ReviveError::NoContainer(node)),
+            1 => Ok(ids.remove(0)),
+            _ => Err(ReviveError::SeveralContainers(node, ids)),
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn container(id: &str, node: &str, project: &str, one_off: &str) -> ContainerSummary {
-        let labels = [(NODE_LABEL, node), (PROJECT_LABEL, project), (ONE_OFF_LABEL, one_off)];
-        let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        ContainerSummary { id: Some(id.into()), labels: Some(labels.into()), ..Default::default() }
-    }
-
-    #[test]
-    fn containers_of_compose_run_and_of_other_projects_do_not_count() {
-        let all = [
-            container("a1", "node-1", "a", "False"),
-            container("run", "node-2", "a", "True"),
-            container("b2", "node-2", "b", "False"),
-            container("a2", "node-2", "a", "False"),
-            container("b3", "node-3", "b", "False"),
-        ];
-        let find = |node: &str, own| container_of(node.parse().unwrap(), &all, own);
-        assert_eq!(find("node-2", Some("a1")).unwrap(), "a2");
-        assert_eq!(find("node-2", Some("b3")).unwrap(), "b2");
-        assert!(find("node-3", Some("a1")).unwrap_err().to_string().contains("no container"));
-        // A node outside of a container has no project.
-        assert_eq!(find("node-3", None).unwrap(), "b3");
-        assert!(find("node-2", None).unwrap_err().to_string().ends_with("all but one of b2, a2"));
-    }
 
     #[test]
     fn the_mounts_name_the_own_container() {

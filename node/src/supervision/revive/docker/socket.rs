@@ -15,16 +15,15 @@ pub(super) async fn obstacle(path: &Path) -> Option<String> {
         (ErrorKind::PermissionDenied, Ok(socket)) => {
             let group = socket.gid();
             format!(
-                "{shown} may be opened by group {group}, which this node is not in: \
-                 set DOCKER_GID={group} for docker compose, or add the group to the node's"
+                "{shown} may be opened by group {group}: add that group to `cortado-node reviver`"
             )
         }
         (ErrorKind::NotFound, _) => {
-            format!("there is no {shown}: mount the engine's socket, or set docker_host")
+            format!("there is no {shown}: mount the engine's socket into the service reviver")
         }
         (ErrorKind::ConnectionRefused, Ok(_)) => format!(
-            "nobody listens at {shown}: start the engine; if it was started anew, this container \
-             has its old socket and must be made anew, too"
+            "nobody listens at {shown}: start the engine; if it was started anew, the service \
+             has its old socket: run `docker compose restart reviver`"
         ),
         (ErrorKind::WouldBlock, _) => {
             format!("the engine at {shown} hangs: it takes no more connections; start it anew")

@@ -4,6 +4,7 @@ use std::io;
 use std::process::{Command, Stdio};
 
 use super::*;
+use crate::supervision::revive::docker::tests::Service;
 
 /// If this variable is `1`, the tests fail on a machine without an engine.
 const REQUIRED: &str = "CORTADO_REQUIRE_DOCKER";
@@ -15,8 +16,8 @@ const IMAGE: &str = r"
 /// A daemon that does nothing, and ends with exit code 0 on SIGTERM.
 const DAEMON: &str = r#"trap "exit 0" TERM; while :; do sleep 60 & wait; done"#;
 
-/// A container. Image, container and cluster have the same name.
-struct Containers(String);
+/// A container, and the service of its cluster. Image, container and cluster have the same name.
+struct Containers(String, Service);
 
 fn run(command: &mut Command) -> io::Result<String> {
     let output = command.stdin(Stdio::null()).output()?;
@@ -41,7 +42,11 @@ impl Containers {
             eprintln!("skipped: no container engine answers: {why}");
             return None;
         }
-        let bench = Self(format!("cortado-contract-{}-{}", std::process::id(), unix_ms()));
+        let name = format!("cortado-contract-{}-{}", std::process::id(), unix_ms());
+        let host = std::env::var("DOCKER_HOST").unwrap_or_default();
+        let engine = host.strip_prefix("unix://").unwrap_or("/var/run/docker.sock");
+        let service = Service::of(&name, Path::new(engine));
+        let bench = Self(name, service);
         run(Command::new("sh").args(["-ec", IMAGE, &bench.0])).unwrap();
         let name = bench.0.as_str();
         let label = format!("cortado.cluster={name}");
@@ -50,17 +55,11 @@ impl Containers {
         docker(&[&create[..], &command].concat()).unwrap();
         Some(bench)
     }
-
-    fn reviver_of(cluster: &str) -> Arc<dyn Reviver> {
-        let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-        let host = host.unwrap_or_else(|| "unix:///var/run/docker.sock".into());
-        Arc::new(DockerReviver::new(&host, cluster))
-    }
 }
 
 impl Bench for Containers {
     fn reviver(&self) -> Arc<dyn Reviver> {
-        Self::reviver_of(&self.0)
+        Arc::new(self.1.reviver())
     }
 
     fn node(&self) -> NodeId {
@@ -97,14 +96,4 @@ impl Drop for Containers {
 async fn containers_keep_the_contract() {
     let Some(bench) = Containers::new() else { return };
     contract(&bench).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn containers_of_other_clusters_are_not_touched() {
-    let Some(bench) = Containers::new() else { return };
-    let (reviver, node) = (Containers::reviver_of("cortado-contract"), bench.node());
-    assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-    assert!(reviver.start(node).await.is_err());
-    assert!(reviver.restart(node).await.is_err());
-    assert_eq!(bench.run(node), None);
 }
