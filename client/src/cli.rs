@@ -212,6 +212,9 @@ async fn run_with(
             more: Some(InitCommand::Token { name, role, streams, expires }),
             ..
         }) => access_command::token(&cluster, (&name, role), &streams, expires, output).await,
+        Command::Init(InitArguments {
+            more: Some(InitCommand::Page { url, token_file }), ..
+        }) => access_command::page(&cluster, &url, &token_file, output).await,
         Command::Tokens => access_command::tokens(&cluster, output).await,
         Command::Revoke { what } => access_command::revoke(&cluster, &what, output).await,
         Command::Local(_) | Command::Gen(_) | Command::Init(_) | Command::Completions { .. } => {

@@ -83,7 +83,7 @@ pub struct Flags {
 }
 
 /// What the program does instead of running a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::Subcommand)]
+#[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
 pub enum Command {
     /// Ask the node on this machine how it is
     ///
@@ -94,6 +94,8 @@ pub enum Command {
         #[arg(long)]
         ready: bool,
     },
+    /// Restart the containers of one cluster for its nodes, so that no node needs the engine's socket
+    Reviver(revive::service::Flags),
     /// Start a process that reads the files of a client
     #[command(hide = true)]
     ReadDataset,
@@ -232,9 +234,11 @@ pub struct Settings {
     /// `docker` (those in labelled containers) or `none` (another program does it).
     #[serde(default = "none")]
     pub reviver: String,
-    /// The container engine: `unix:///PATH` or `tcp://HOST:PORT`.
-    #[serde(default = "docker_socket")]
-    pub docker_host: String,
+    /// The socket of `cortado-node reviver`, for `reviver = "docker"`.
+    #[serde(default = "reviver_socket")]
+    pub reviver_socket: PathBuf,
+    /// A key that has no effect. The node warns of it.
+    pub docker_host: Option<String>,
     /// Whether clients may disturb this node's network and disk (`cortado chaos`).
     #[serde(default)]
     pub allow_chaos: bool,
@@ -278,8 +282,8 @@ const fn large<const N: u64>() -> u64 {
     N
 }
 
-fn docker_socket() -> String {
-    "unix:///var/run/docker.sock".to_owned()
+fn reviver_socket() -> PathBuf {
+    revive::service::SOCKET.into()
 }
 fn log() -> String {
     "info".to_owned()
@@ -415,7 +419,7 @@ impl Settings {
     /// # Errors
     /// If the name is unknown, or the reviver can't work with these settings.
     pub fn reviver(&self) -> anyhow::Result<Arc<dyn Reviver>> {
-        revive::named(&self.reviver, &self.folder, &self.docker_host, &self.cluster)
+        revive::named(&self.reviver, &self.folder, &self.reviver_socket)
     }
 
     /// Timing of the failure detector.
@@ -600,7 +604,6 @@ mod tests {
             ("slots = 65", "slots = 65"),
             ("min_copies = 4", "min_copies = 4"),
             ("reviver = \"magic\"", "magic"),
-            ("reviver = \"docker\"\ndocker_host = \"npipe://x\"", "npipe"),
             ("profile = \"wan\"", "profile = \"wan\""),
             ("advertise = \"0.0.0.0\"", "the IP the others reach"),
             ("max_running_jobs = 0", "max_running_jobs"),

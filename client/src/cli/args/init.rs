@@ -160,6 +160,19 @@ Example:
         #[arg(long, value_name = "SPAN", value_parser = lifetime_ms)]
         expires: Option<u64>,
     },
+    /// Print a URL that opens the live page, with a token that only reads
+    ///
+    /// A cluster has one such token. It is kept in a file, and replaced if it is revoked or the file is lost.
+    #[command(after_help = "\
+Example:
+  cortado --cluster c init page https://10.0.0.1:7403 --token-file c/page.token")]
+    Page {
+        /// Where browsers reach a node
+        url: String,
+        /// The file that keeps the token
+        #[arg(long, value_name = "FILE")]
+        token_file: PathBuf,
+    },
 }
 
 fn lifetime_ms(text: &str) -> Result<u64, cortado_engine::CompileError> {
