@@ -47,7 +47,7 @@ pub enum Refusal {
     Closed,
 }
 
-const KINDS: [Refusal; 14] = [
+const KINDS: [Refusal; 13] = [
     Refusal::UnknownAuthority,
     Refusal::NoCertificate,
     Refusal::WrongRole,
