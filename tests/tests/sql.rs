@@ -57,8 +57,18 @@ fn a_query_needs_no_cluster() {
 }
 
 #[test]
+fn without_a_cluster_a_table_is_only_a_step_towards_a_result() {
+    let (data, load) =
+        (sales(), "CREATE TABLE t AS FROM 'sales.csv'; DELETE FROM t WHERE paid > 3");
+    sql(&data, load).run().exits(2, &["nothing is stored", "'t'", "CORTADO_CLUSTER"]);
+    let shown = sql(&data, &format!("{load}; SELECT sum(paid) AS paid FROM t")).run().ok();
+    assert_eq!(shown.stdout, "paid\n3.75\n");
+}
+
+#[test]
 fn one_inserted_row_is_reported_as_one_row() {
-    let statements = "CREATE TABLE t AS SELECT 1 AS a; FROM t; INSERT INTO t VALUES (2)";
+    let statements =
+        "CREATE TABLE t AS SELECT 1 AS a; FROM t; INSERT INTO t VALUES (2); FROM t LIMIT 1";
     let told =
         sql(&sales(), statements).run().exits(0, &["complete: 1 row,", "inserted 1 row "]).stderr;
     assert!(!told.contains(" rows"), "{told}");

@@ -4,6 +4,7 @@ mod completion;
 mod printer;
 mod prompt;
 mod shortcuts;
+mod vanishing;
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
@@ -92,7 +93,10 @@ pub(super) async fn run(
     let mut command =
         Command { session, printer, output, signals, is_local, asks, must_end: false };
     match script {
-        Some(script) => command.run(&script).await,
+        Some(script) => {
+            command.run(&script).await?;
+            if is_local { vanishing::check(script.statements()) } else { Ok(()) }
+        }
         None => command.converse(&data).await,
     }
 }
@@ -204,6 +208,9 @@ impl Command {
     async fn converse(&mut self, data: &Path) -> Result<(), Error> {
         let mut prompt = Prompt::new(data)?;
         prompt.learn(self.names().await?);
+        if self.is_local {
+            output::warn("without a cluster, tables end with this prompt");
+        }
         output::note("End statements with ';'. Tab completes, Ctrl-C cancels, Ctrl-D leaves.");
         loop {
             let text = match prompt.read(&mut self.signals).await? {
