@@ -20,6 +20,7 @@
 //! | the remaining voters are in every majority | all members | by itself, since no commit can be missing |
 //! | every member has started from a copy | all members | by itself, from the newest copy |
 //! | a majority of the voters is lost | any members | with `cortado recover` |
+//! | a member has commits that a leader lacks | any members | with `cortado recover`, from the newest history among them |
 //!
 //! A node on a new disk does not remember the members. So the first founding also needs as many nodes with the
 //! smallest `expected_nodes` as that setting says: added nodes expect more, and can't stand in for a first one.

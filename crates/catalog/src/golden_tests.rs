@@ -17,7 +17,8 @@ use crate::log::StoredLog;
 use crate::message::{
     Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Position, Raft, Report, Snapshot,
 };
-use crate::storage::{File, Identity};
+use crate::storage::{File, FileLog, Identity};
+use crate::terms::Terms;
 use crate::voter_id::{Configuration, VoterId};
 use crate::{Change, Phase, Released, Replica, State, Table};
 
@@ -261,9 +262,19 @@ fn the_file_keeps_its_bytes() {
         promised: BALLOT,
         is_copy: true,
     };
-    let log =
-        StoredLog { term: 9, vote: Some(VoterId(2)), snapshot: snapshot(), entries: entries() };
-    golden.value("catalog", &File { identity, log: Some((EPOCH, log)) });
+    let log = StoredLog {
+        term: 9,
+        vote: Some(VoterId(2)),
+        entries: entries(),
+        ..StoredLog::of(snapshot(), Terms::default())
+    };
+    golden.value("catalog", &File { identity, log: FileLog::WithoutTerms(EPOCH, log.clone()) });
+    let mut terms = Terms::default();
+    terms.note(AT);
+    golden.value(
+        "catalog with terms",
+        &File { identity, log: FileLog::WithTerms(EPOCH, log, terms) },
+    );
     let record = Record { term: 9, vote: Some(VoterId(2)), applied: 3, entries: entries() };
     golden.value("record", &record);
     details(&mut golden);

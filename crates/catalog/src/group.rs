@@ -22,6 +22,8 @@ const HEARTBEAT: Duration = Duration::from_millis(400);
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A voter without a leader campaigns within so many milliseconds.
 const SPREAD_MS: u64 = 400;
+/// The applied index gets a write of its own if no new entry has taken it to the disk within this time.
+const QUIET: Duration = Duration::from_millis(20);
 
 pub(crate) struct Group {
     pub(crate) epoch: Epoch,
@@ -46,6 +48,12 @@ pub(crate) struct Group {
     repairs: BTreeMap<NodeId, (Repair, Duration)>,
     /// The term whose leader has contradicted this log. The node takes no part until a later leader speaks.
     diverged_in: Option<u64>,
+    /// The applied index and the end of the log, at the last look.
+    seen: (u64, Position),
+    /// When the applied index gets a write of its own.
+    settle_at: Option<Duration>,
+    /// The last index that has got one. With it, a restarted node knows which entries no leader may replace.
+    settled: u64,
 }
 
 /// What a node gets that has missed entries.
@@ -58,6 +66,7 @@ enum Repair {
 impl Group {
     pub(crate) fn new(me: NodeId, epoch: Epoch, log: Log) -> Self {
         let (leading, followed, leaders_index, timer, supporters, voter_ids) = Default::default();
+        let seen = (log.applied().position.index, log.last());
         Self {
             epoch,
             log,
@@ -72,6 +81,9 @@ impl Group {
             voter_ids,
             repairs: BTreeMap::new(),
             diverged_in: None,
+            seen,
+            settle_at: None,
+            settled: seen.0,
         }
     }
 
@@ -91,7 +103,8 @@ impl Group {
     }
 
     pub(crate) fn held(&self) -> Held {
-        Held { epoch: self.epoch, last: self.log.last(), configs: self.log.configs() }
+        let (last, configs) = (self.log.last(), self.log.configs());
+        Held { epoch: self.epoch, last, configs, has_diverged: self.has_diverged() }
     }
 
     /// The state for readers, if no majority can do without this node. `None` if they would see a change of which it can't
@@ -110,14 +123,31 @@ impl Group {
         (is_alone || applied.reads_like(&possible)).then_some(possible)
     }
 
-    /// The applied index, if this node needs it after a restart to read without the other one of two voters.
-    pub(crate) fn index_to_store(&self) -> Option<u64> {
+    /// The applied index that the file has to have. One of two voters needs the last one, to read alone after a restart.
+    pub(crate) fn index_to_store(&self) -> u64 {
         let Snapshot { config, position, .. } = self.log.applied();
-        (config.voters.len() == 2).then_some(position.index)
+        if config.voters.len() == 2 { position.index } else { self.settled }
+    }
+
+    /// Whether a later call of [`Group::advance`] changes the [index to store](Group::index_to_store).
+    pub(crate) const fn is_settling(&self) -> bool {
+        self.settle_at.is_some()
+    }
+
+    fn settle(&mut self, now: Duration) {
+        let Snapshot { config, position, .. } = self.log.applied();
+        let (applied, last) = std::mem::replace(&mut self.seen, (position.index, self.log.last()));
+        if last != self.log.last() {
+            self.settle_at = None;
+        } else if applied != position.index && config.voters.len() > 2 {
+            self.settle_at.get_or_insert(now + QUIET);
+        } else if self.settle_at.take_if(|at| now >= *at).is_some() {
+            self.settled = applied;
+        }
     }
 
     pub(crate) fn snapshot(&self) -> Message {
-        Message::Snapshot(Box::new(self.log.applied().clone()))
+        Message::Snapshot(Box::new(self.log.applied().clone()), self.log.terms.clone())
     }
 
     /// Sends a node the state, unless that is under way.
@@ -140,9 +170,9 @@ impl Group {
     }
 
     /// Begins an election.
-    pub(crate) fn campaign(&mut self, now: Duration) {
-        self.log.raft.handle_election_timeout();
-        self.wait(now + HEARTBEAT);
+    pub(crate) fn campaign(&mut self, view: &View) {
+        self.log.campaign(hash(&(self.log.voter_id(), view.entropy, view.now)));
+        self.wait(view.now + HEARTBEAT);
     }
 
     /// Takes a message of this epoch. [`Group::advance`] has to follow.
@@ -162,13 +192,17 @@ impl Group {
         self.voter_ids.insert(node, voter_id);
         match (message, &mut self.leading) {
             (Message::Raft(message), _) => self.on_raft(view.now, (node, voter_id), message),
-            (Message::Snapshot(snapshot), None) => self.install(*snapshot),
+            (Message::Snapshot(snapshot, terms), None) => {
+                if self.log.install(*snapshot, terms).is_err() {
+                    self.diverge(node, self.log.term());
+                }
+            }
             (Message::PreVote(last), None) => {
                 let agrees = self.leader(view.now).is_none_or(|leader| leader == node)
                     && self.log.may_elect(last);
                 out.extend(agrees.then_some((node, Message::WouldVote)));
             }
-            (Message::WouldVote, None) => self.on_support(view.now, voter_id),
+            (Message::WouldVote, None) => self.on_support(view, voter_id),
             // A node that gets no answer asks again.
             (Message::Ask { id, changes }, Some(leader))
                 if changes.is_empty() || self.log.has_room() =>
@@ -208,7 +242,7 @@ impl Group {
     /// Does what is due. The log is on this node's disk up to `durable`.
     pub(crate) fn advance(&mut self, view: &View, durable: Position, out: &mut Outgoing) {
         if self.has_diverged() {
-            return;
+            return self.settle(view.now);
         }
         match self.log.raft.role().is_leader() {
             true => self.lead(view, durable),
@@ -223,6 +257,7 @@ impl Group {
         }
         self.apply_synced(durable, out);
         self.log.compact();
+        self.settle(view.now);
     }
 
     /// Applies what both the leader and this voter have on disk. After a vote in a later term, that proves no commit.
@@ -286,16 +321,16 @@ impl Group {
         (self.timer, self.supporters) = (Some(until + spread), None);
     }
 
-    fn on_support(&mut self, now: Duration, voter_id: VoterId) {
+    fn on_support(&mut self, view: &View, voter_id: VoterId) {
         let Some(supporters) = &mut self.supporters else { return };
         supporters.insert(voter_id);
         if self.log.config().is_majority(|voter_id| supporters.contains(&voter_id)) {
-            self.campaign(now);
+            self.campaign(view);
         }
     }
 
     fn on_raft(&mut self, now: Duration, (node, voter_id): (NodeId, VoterId), message: Raft) {
-        let (before, vote, _) = self.log.hard_state();
+        let (before, vote, last) = self.log.hard_state();
         match (&message, &mut self.leading) {
             (Raft::Append { term, commit, .. }, _) if *term >= before => {
                 (self.leading, self.followed, self.leaders_index) =
@@ -309,9 +344,10 @@ impl Group {
         }
         let senders_term = if let Raft::Append { term, .. } = message { term } else { before };
         if self.log.receive(voter_id, message).is_err() {
-            tracing::error!(leader = %node, "this node serves no tables, because {}", Lag::Diverged);
-            (self.diverged_in, self.followed) = (Some(senders_term), None);
-            return;
+            return self.diverge(node, senders_term);
+        }
+        if !self.log.contains(last) {
+            tracing::warn!(leader = %node, index = last.index, "the catalog's leader replaces an entry that was not known to be committed");
         }
         let (term, voted, _) = self.log.hard_state();
         if voted == Some(voter_id) && (term, voted) != (before, vote) {
@@ -320,10 +356,10 @@ impl Group {
         }
     }
 
-    fn install(&mut self, snapshot: Snapshot) {
-        if snapshot.position.index > self.log.applied().position.index {
-            self.log.install(snapshot);
-        }
+    /// Keeps the log as it is, although the leader of a term has another history.
+    fn diverge(&mut self, leader: NodeId, term: u64) {
+        tracing::error!(%leader, "this node keeps its commits, and tables wait, because {}; see `cortado nodes`", Lag::Diverged);
+        (self.diverged_in, self.followed) = (Some(term), None);
     }
 
     fn carry_out(&mut self, view: &View, action: Action, out: &mut Outgoing) {

@@ -8,9 +8,9 @@ use cortado_protocol::frame::{self, FrameError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::log::Log;
-use crate::message::Entry;
-use crate::storage::{File, Version};
+use crate::log::{Log, StoredLog};
+use crate::message::{Entry, Epoch};
+use crate::storage::{File, Identity, Version};
 use crate::voter_id::VoterId;
 
 /// The least and the most room for records. The disk sets it aside with the checkpoint.
@@ -61,17 +61,20 @@ impl Journal {
     }
 }
 
-/// The checkpoint that the replica would have written in the place of the last record.
-pub(crate) fn replay(mut bytes: &[u8]) -> Result<File, FrameError> {
-    let mut file: File = take(&mut bytes)?;
+/// What the replica had when it wrote the last record.
+pub(crate) fn replay(
+    mut bytes: &[u8],
+) -> Result<(Identity, Option<(Epoch, StoredLog)>), FrameError> {
+    let File { identity, log } = take(&mut bytes)?;
+    let mut stored = log.into_log();
     while !bytes.is_empty() {
         let Record { term, vote, applied, entries } = take(&mut bytes)?;
-        let (_, log) = file.log.as_mut().ok_or(FrameError::Malformed("a record without a log"))?;
+        let (_, log) = stored.as_mut().ok_or(FrameError::Malformed("a record without a log"))?;
         (log.term, log.vote) = (term, vote);
         log.entries.extend(entries);
         log.apply(applied);
     }
-    Ok(file)
+    Ok((identity, stored))
 }
 
 fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, FrameError> {

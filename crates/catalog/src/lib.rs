@@ -14,7 +14,7 @@
 //! | `group` | the Raft group of one epoch: elections and replication |
 //! | `leader`, `voters` | confirmed reads, and the choice of voters |
 //! | `batch`, `lag` | the size of a message, and the replicas that have not caught up |
-//! | `log` | the log and the state that it gives |
+//! | `log`, `terms` | the log and the state that it gives; the proof that two logs have one history |
 //!
 //! Up to five members vote, and the others learn. A change takes effect once a majority and W disks have it.
 
@@ -40,6 +40,7 @@ mod requests;
 mod reservations;
 mod state;
 mod storage;
+mod terms;
 mod verdict;
 mod view;
 mod voter_id;

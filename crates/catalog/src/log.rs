@@ -11,6 +11,7 @@ use crate::batch::{BatchSize, encoded_len};
 use crate::change::Change;
 use crate::message::{Entry, Position, Raft, Snapshot};
 use crate::state::State;
+use crate::terms::{self, Terms};
 use crate::voter_id::{Configuration, VoterId};
 
 /// Applied entries that are kept for followers. One that is further behind gets a snapshot.
@@ -30,24 +31,28 @@ pub(crate) struct StoredLog {
     pub(crate) vote: Option<VoterId>,
     pub(crate) snapshot: Snapshot,
     pub(crate) entries: Vec<Entry>,
+    /// Those of the snapshot. The [file](crate::storage::FileLog) has them behind the log.
+    #[serde(skip)]
+    pub(crate) terms: Terms,
 }
 
 impl StoredLog {
-    pub(crate) const fn of(snapshot: Snapshot) -> Self {
-        Self { term: snapshot.position.term, vote: None, snapshot, entries: Vec::new() }
+    pub(crate) const fn of(snapshot: Snapshot, terms: Terms) -> Self {
+        Self { term: snapshot.position.term, vote: None, snapshot, entries: Vec::new(), terms }
     }
 
     /// Moves the entries up to an index into the snapshot.
     pub(crate) fn apply(&mut self, index: u64) {
-        let Self { snapshot, entries, .. } = self;
+        let Self { snapshot, entries, terms, .. } = self;
         let count = index.saturating_sub(snapshot.position.index).min(entries.len() as u64);
-        snapshot.position.index += count;
         for entry in entries.drain(..count as usize) {
+            snapshot.position.index += 1;
             match entry {
                 Entry::Term(term) => snapshot.position.term = term,
                 Entry::Configuration(config) => snapshot.config = config,
                 Entry::Change(change) => snapshot.state.apply(&change),
             }
+            terms.note(snapshot.position);
         }
     }
 
@@ -63,6 +68,7 @@ pub(crate) struct Log {
     /// By index, with their lengths. An index that holds no command any more may have an old one.
     changes: BTreeMap<u64, (Change, usize)>,
     applied: Snapshot,
+    pub(crate) terms: Terms,
     /// The bytes of the applied ones among these changes.
     applied_bytes: usize,
 }
@@ -70,12 +76,14 @@ pub(crate) struct Log {
 impl Log {
     pub(crate) fn open(
         voter_id: VoterId,
-        StoredLog { term, vote, snapshot, entries }: StoredLog,
+        StoredLog { term, vote, snapshot, entries, mut terms }: StoredLog,
     ) -> Self {
+        terms.note(snapshot.position);
         let log = noraft::Log::new((&snapshot.config).into(), places(snapshot.position, &entries));
         let raft = Node::restart(voter_id.id(), Term::new(term), vote.map(VoterId::id), log);
         let places = raft.log().entries().clone();
-        let mut log = Self { raft, changes: BTreeMap::new(), applied: snapshot, applied_bytes: 0 };
+        let mut log =
+            Self { raft, changes: BTreeMap::new(), applied: snapshot, terms, applied_bytes: 0 };
         log.keep(&places, entries);
         log
     }
@@ -87,6 +95,7 @@ impl Log {
             vote,
             snapshot: self.applied.clone(),
             entries: self.after(self.applied.position),
+            terms: self.terms.clone(),
         }
     }
 
@@ -178,6 +187,16 @@ impl Log {
             && (position.index..self.last().index).all(|index| self.is_change(index + 1))
     }
 
+    /// Begins an election in a later term, which follows from a random number.
+    pub(crate) fn campaign(&mut self, random: u64) {
+        // `raft` adds one to the greatest term of which another node has told it.
+        let (from, term) = (VoterId(!self.voter_id().0).id(), self.term() + random % terms::STEP);
+        let refusal = RequestVoteReply { from, term: Term::new(term), vote_granted: false };
+        if self.handle(&refusal).is_ok() {
+            self.raft.handle_election_timeout();
+        }
+    }
+
     pub(crate) fn propose(&mut self, change: Change) {
         let position = self.raft.propose_command();
         if !position.is_invalid() {
@@ -205,6 +224,7 @@ impl Log {
                     self.applied_bytes += bytes;
                 }
             }
+            self.terms.note(self.applied.position);
         }
     }
 
@@ -226,13 +246,21 @@ impl Log {
         }
     }
 
-    /// Takes a later snapshot. The entries behind it stay, because the leader may have counted them.
-    pub(crate) fn install(&mut self, snapshot: Snapshot) {
+    /// Takes a snapshot, if it is a later one. The entries behind it stay, because the leader may have counted them.
+    pub(crate) fn install(&mut self, snapshot: Snapshot, terms: Terms) -> Result<(), Diverged> {
+        let common = snapshot.position.index.min(self.applied.position.index);
+        if terms.at(common).is_some_and(|term| self.contradicts(common, term)) {
+            return Err(Diverged);
+        }
+        if snapshot.position.index == common {
+            return Ok(());
+        }
         let (term, vote, _) = self.hard_state();
         let (vote, term) =
             (vote.filter(|_| term >= snapshot.position.term), term.max(snapshot.position.term));
         let entries = self.after(snapshot.position);
-        *self = Self::open(self.voter_id(), StoredLog { term, vote, snapshot, entries });
+        *self = Self::open(self.voter_id(), StoredLog { term, vote, snapshot, entries, terms });
+        Ok(())
     }
 
     pub(crate) fn receive(&mut self, from: VoterId, message: Raft) -> Result<(), Diverged> {
@@ -298,10 +326,13 @@ impl Log {
 
     /// Whether another log differs at an applied entry. `raft` would replace that entry, and the state would keep it.
     fn is_contradicted_by(&self, other: &LogEntries) -> bool {
-        let applied = LogPosition::from(self.applied.position);
-        let index = applied.index.min(other.last_position().index);
-        let own = self.raft.log().entries().get_term(index);
-        other.get_term(index).is_some_and(|term| own.map_or(term > applied.term, |own| own != term))
+        let index = self.applied.position.index.min(other.last_position().index.get());
+        other.get_term(LogIndex::new(index)).is_some_and(|term| self.contradicts(index, term.get()))
+    }
+
+    /// Whether an applied entry is known to have another term.
+    fn contradicts(&self, index: u64, term: u64) -> bool {
+        self.terms.at(index).map_or(term > self.applied.position.term, |own| own != term)
     }
 
     fn unapplied(&self) -> impl Iterator<Item = u64> {
@@ -387,8 +418,8 @@ mod tests {
         entries.splice(steps.., [Entry::Term(2)]);
         let (position, config) = (Position { term: 1, index: 1 }, config(&[1, 2, 3, 4], &[]));
         let snapshot = Snapshot { position, config, state: State::default() };
-        let mut log =
-            Log::open(VoterId(voter), StoredLog { term: 2, vote: None, snapshot, entries });
+        let stored = StoredLog { term: 2, entries, ..StoredLog::of(snapshot, Terms::default()) };
+        let mut log = Log::open(VoterId(voter), stored);
         let request = Raft::RequestVote { term: 3, last: Position { term: 1, index } };
         assert!(log.receive(VoterId(1), request).is_ok());
         log.hard_state().1 == Some(VoterId(1))

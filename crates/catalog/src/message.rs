@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::adoption::Released;
 use crate::change::Change;
 use crate::state::State;
+use crate::terms::Terms;
 use crate::voter_id::{Configuration, VoterId};
 
 /// The number of an epoch, and of the attempt to begin it.
@@ -60,7 +61,7 @@ pub(crate) struct Envelope {
 pub(crate) enum Message {
     /// Only the envelope counts. A later epoch answers with its snapshot.
     Hello,
-    Snapshot(Box<Snapshot>),
+    Snapshot(Box<Snapshot>, Terms),
     Founding(Founding),
     Raft(Raft),
     /// Whether the receiver would vote for a log with this end.
@@ -110,9 +111,7 @@ pub enum Lag {
     #[error("it catches up with the catalog")]
     Behind,
     /// It has applied entries that the leader lacks, which happens only if disks forget what they have acknowledged.
-    #[error(
-        "its catalog contradicts the leader's: set its data folder aside, and start it with an empty one"
-    )]
+    #[error("its catalog contradicts the leader's")]
     Diverged,
 }
 
@@ -165,6 +164,8 @@ pub(crate) struct Held {
     pub(crate) last: Position,
     /// The configuration at its last applied entry, and all later ones.
     pub(crate) configs: Vec<Configuration>,
+    /// See [`Lag::Diverged`].
+    pub(crate) has_diverged: bool,
 }
 
 /// Messages with their receivers.

@@ -19,7 +19,7 @@ use crate::log::{Log, StoredLog};
 use crate::message::{Envelope, Message, Outgoing, Position};
 use crate::requests::Requests;
 use crate::state::State;
-use crate::storage::{File, Identity, Storage, Version};
+use crate::storage::{File, FileLog, Identity, Storage, Version};
 use crate::view::View;
 use crate::voter_id::VoterId;
 
@@ -85,7 +85,7 @@ impl Replica {
     /// # Errors
     /// If the bytes are no such file.
     pub fn open(me: NodeId, file: &[u8]) -> Result<Self, FrameError> {
-        let File { identity, log } = journal::replay(file)?;
+        let (identity, log) = journal::replay(file)?;
         let group = log.map(|(epoch, log)| {
             Group::new(me, epoch, Log::open(identity.voter_id.unwrap_or_default(), log))
         });
@@ -97,8 +97,8 @@ impl Replica {
     /// Its whole file, as a checkpoint.
     #[must_use]
     pub fn file(&self) -> Bytes {
-        let log = self.group.as_ref().map(|group| (group.epoch, group.log.stored()));
-        frame::to_postcard(&File { identity: self.identity, log })
+        let log = self.group.as_ref().map(|group| FileLog::of(group.epoch, group.log.stored()));
+        frame::to_postcard(&File { identity: self.identity, log: log.unwrap_or(FileLog::None) })
     }
 
     /// What brings a file up to date: an offset, and the bytes that replace its content from there on.
@@ -186,7 +186,7 @@ impl Replica {
 
     /// Returns the tickets that are ready.
     fn step(&mut self, view: &View) -> Vec<u64> {
-        let (mut ready, is_mixed) = (Vec::new(), self.stranger(view).is_some());
+        let (mut ready, is_mixed) = (Vec::new(), self.is_mixed(view));
         let (promised, durable) = (self.identity.promised, self.storage.durable);
         if let Some(group) = self.group.as_mut().filter(|group| group.epoch.ballot >= promised) {
             let on_disk =
@@ -233,7 +233,7 @@ impl Replica {
             .as_ref()
             .map(|group| (group.epoch, group.log.hard_state()))
             .unwrap_or_default();
-        let applied = self.group.as_ref().and_then(Group::index_to_store);
+        let applied = self.group.as_ref().map_or(0, Group::index_to_store);
         Version { identity: self.identity, epoch, term, vote, last, applied }
     }
 }

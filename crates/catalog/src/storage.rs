@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::{Log, StoredLog};
 use crate::message::{Ballot, Envelope, Epoch, Message, Position, Raft};
+use crate::terms::Terms;
 use crate::voter_id::VoterId;
 
 /// Most messages that wait for the disk. Further ones are lost, as on a network.
@@ -22,7 +23,35 @@ const WAITING: usize = 4_096;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct File {
     pub(crate) identity: Identity,
-    pub(crate) log: Option<(Epoch, StoredLog)>,
+    pub(crate) log: FileLog,
+}
+
+/// The log in a checkpoint.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum FileLog {
+    /// The node has joined no epoch.
+    None,
+    /// Up to state 5.
+    WithoutTerms(Epoch, StoredLog),
+    WithTerms(Epoch, StoredLog, Terms),
+}
+
+impl FileLog {
+    pub(crate) fn of(epoch: Epoch, mut log: StoredLog) -> Self {
+        let terms = std::mem::take(&mut log.terms);
+        Self::WithTerms(epoch, log, terms)
+    }
+
+    pub(crate) fn into_log(self) -> Option<(Epoch, StoredLog)> {
+        match self {
+            Self::None => None,
+            Self::WithoutTerms(epoch, mut log) => {
+                log.terms.note(log.snapshot.position);
+                Some((epoch, log))
+            }
+            Self::WithTerms(epoch, log, terms) => Some((epoch, StoredLog { terms, ..log })),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,8 +72,8 @@ pub(crate) struct Version {
     pub(crate) term: u64,
     pub(crate) vote: Option<VoterId>,
     pub(crate) last: Position,
-    /// Only one of two voters stores each applied index. The others wait until a leader repeats it.
-    pub(crate) applied: Option<u64>,
+    /// The applied index that is worth a write of its own.
+    pub(crate) applied: u64,
 }
 
 pub(crate) type Letters = Vec<(NodeId, Envelope)>;

@@ -18,7 +18,7 @@ pub(crate) enum Verdict {
     Complete,
     /// All of them have started from copies of their folders. The newest copy is what the operator wants back.
     Restored,
-    /// Commits may be on other disks only.
+    /// Commits may be on other disks only, or in a log that contradicts the newest one.
     Incomplete,
     /// None has a catalog, and one of the cluster's first members is not among them.
     Partial,
@@ -63,6 +63,11 @@ pub(crate) fn judge(reports: &Reports) -> Verdict {
     };
     if all().flat_map(|report| &report.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
         Verdict::Mixed
+    } else if all()
+        .flat_map(|report| &report.log)
+        .any(|log| log.has_diverged && log.epoch == newest.epoch)
+    {
+        Verdict::Incomplete
     } else if all().all(|report| report.promised <= newest.epoch.ballot)
         && all().any(|report| can_win(report) == Some(true))
     {

@@ -10,6 +10,7 @@ use crate::group::Group;
 use crate::log::{Log, StoredLog};
 use crate::message::{Ballot, Envelope, Epoch, Founding, Message, Position, Report, Snapshot};
 use crate::state::State;
+use crate::terms::Terms;
 use crate::view::View;
 use crate::voter_id::{Configuration, VoterId, hash};
 
@@ -52,7 +53,9 @@ impl Replica {
         match (message, later, self.group.as_mut().filter(|group| group.epoch.ballot >= promised)) {
             (Message::Founding(step), ..) => self.on_founding(view, from, step),
             (Message::Lag(lag), ..) => self.lags.hear(view.now, from, lag),
-            (Message::Snapshot(snapshot), Some(epoch), _) => _ = self.join(epoch, *snapshot),
+            (Message::Snapshot(snapshot, terms), Some(epoch), _) => {
+                _ = self.join(epoch, *snapshot, terms)
+            }
             (_, Some(_), _) => self.outgoing.push((from, Message::Hello)),
             (_, None, Some(group)) if epoch != own => {
                 group.send_snapshot(view.now, from, &mut self.outgoing)
@@ -129,20 +132,20 @@ impl Replica {
             config: Configuration { voters, ..Configuration::default() },
             state,
         };
-        let group = self.join(Epoch { catalog, ballot }, snapshot);
-        group.campaign(view.now);
+        let group = self.join(Epoch { catalog, ballot }, snapshot, Terms::default());
+        group.campaign(view);
         let message = group.snapshot();
         self.outgoing.extend(view.reachable.iter().map(|node| (*node, message.clone())));
     }
 
-    fn join(&mut self, epoch: Epoch, snapshot: Snapshot) -> &mut Group {
+    fn join(&mut self, epoch: Epoch, snapshot: Snapshot, terms: Terms) -> &mut Group {
         tracing::info!(epoch = epoch.ballot.number, "joined the catalog");
         let lost = self.state().map(|own| own.lost_in(&snapshot.state)).unwrap_or_default();
         if !lost.is_empty() {
             tracing::warn!(tables = ?lost, "a recovery has lost loads; `cortado recover` lists them");
         }
         (self.identity.promised, self.owed, self.founder.verdict) = (epoch.ballot, None, None);
-        let log = Log::open(self.voter_id(), StoredLog::of(snapshot));
+        let log = Log::open(self.voter_id(), StoredLog::of(snapshot, terms));
         self.group.insert(Group::new(self.me, epoch, log))
     }
 

@@ -35,7 +35,7 @@ impl Replica {
     pub fn state_without_leader(&self, view: &View) -> Option<State> {
         let group = self
             .running()
-            .filter(|_| self.stranger(view).is_none() && self.storage.durable == self.version())?;
+            .filter(|_| !self.is_mixed(view) && self.storage.durable == self.version())?;
         let is_needed = group
             .held()
             .configs
@@ -44,10 +44,12 @@ impl Replica {
         is_needed.then(|| group.certain_state())?
     }
 
-    /// Whether it waits for a founding or an election, so that its timers matter.
+    /// Whether it waits for a founding, an election or a write, so that its timers matter.
     #[must_use]
     pub fn is_busy(&self, now: Duration) -> bool {
-        self.founder.is_busy() || self.is_in_force() && self.leader(now).is_none()
+        self.founder.is_busy()
+            || self.is_in_force() && self.leader(now).is_none()
+            || self.group.as_ref().is_some_and(Group::is_settling)
     }
 
     /// Whether the leader is going to take the vote of this node, if the node drains.
@@ -73,10 +75,7 @@ impl Replica {
                     || !view.live.contains(&self.me));
             config.next.is_empty() && !has_old && (config.votes(self.voter_id()) || is_spare)
         });
-        self.is_in_force()
-            && !has_rejoined
-            && !self.needs_recovery()
-            && self.stranger(view).is_none()
+        self.is_in_force() && !has_rejoined && !self.needs_recovery() && !self.is_mixed(view)
     }
 
     /// For each set of voters that may still decide: how many of the `working` nodes it can spare, or `None` without a majority.
@@ -105,7 +104,7 @@ impl Replica {
         let (group, leader) = (self.group.as_ref(), self.leader(view.now));
         let is_hindered = leader.is_none()
             || self.lag_of(self.me, view.now).is_some()
-            || self.stranger(view).is_some()
+            || self.is_mixed(view)
             || view.reachable.len() < view.needed();
         self.is_in_force().then(|| CatalogStatus {
             epoch: group.map_or(0, |group| group.epoch.ballot.number),
@@ -128,6 +127,14 @@ impl Replica {
                  nodes of one, or give them empty data folders. That of {0} has {1} tables",
                 self.me,
                 self.state().map_or(0, |state| state.list(|_| true, &[]).len())
+            );
+        }
+        if let diverged @ [_, ..] = &self.diverged(view)[..] {
+            return format!(
+                "the catalog of {0} contradicts the leader's, which lacks some of its commits: a disk has gone back \
+                 to an older state. To keep these commits, and lose the leader's since then, stop all nodes but {0}, \
+                 run `cortado recover --yes`, and start them again. To keep the leader's, run `cortado recover` now",
+                NodeId::join(diverged, ", ")
             );
         }
         if let Some(lag) = self.lag_of(self.me, view.now) {
@@ -170,7 +177,18 @@ impl Replica {
         )
     }
 
-    pub(super) fn stranger(&self, view: &View) -> Option<NodeId> {
+    /// Whether the members have two histories. Nothing is served then, since either may lack a commit.
+    pub(super) fn is_mixed(&self, view: &View) -> bool {
+        self.stranger(view).is_some() || !self.diverged(view).is_empty()
+    }
+
+    /// The members that have commits which a leader lacks.
+    fn diverged(&self, view: &View) -> Vec<NodeId> {
+        let has_diverged = |node: &NodeId| self.lag_of(*node, view.now) == Some(Lag::Diverged);
+        view.members.iter().copied().filter(has_diverged).collect()
+    }
+
+    fn stranger(&self, view: &View) -> Option<NodeId> {
         self.stranger.filter(|(_, at)| view.now < *at + MIXED_FOR).map(|(node, _)| node)
     }
 

@@ -1,4 +1,4 @@
-//! Replicas that have missed commits, or have other ones than their leader.
+//! Replicas that have missed commits.
 
 use cortado_catalog::Lag;
 
@@ -48,33 +48,5 @@ fn a_node_gets_what_it_has_missed_once_while_changes_go_on() {
         let sent = cluster.sent.iter().filter(|(to, _)| *to == away);
         let bytes: usize = sent.map(|(_, bytes)| bytes).sum();
         assert!(bytes < changes * bytes_each * 3 / 2, "{bytes} bytes for {changes} changes");
-    }
-}
-
-#[test]
-fn a_node_whose_commits_the_leader_contradicts_serves_nothing() {
-    for (restarts, later_changes) in [(false, 1), (false, 9), (true, 1), (true, 9)] {
-        let mut cluster = running(1, 3);
-        let old = [0, 1].map(|node| cluster.nodes[node].file.clone());
-        assert!((0..5).all(|_| cluster.answers(2, true, SOON)));
-        cluster.cut.extend([(0, 2), (1, 2), (2, 0), (2, 1)]);
-        cluster.run(100);
-        // Two disks go back, and nobody tells their nodes.
-        for (node, file) in old.into_iter().enumerate() {
-            cluster.nodes[node].file = file;
-            cluster.start(node);
-        }
-        cluster.forget_history();
-        assert!((0..later_changes).all(|_| cluster.answers(0, true, EVER)));
-        if restarts {
-            cluster.start(2);
-        }
-        cluster.cut.clear();
-        assert!(!cluster.answers(2, false, EVER));
-        assert_eq!(cluster.lags_of(2), [Some(Lag::Diverged); 3]);
-        assert!(cluster.status(2).unwrap().problem.unwrap().contains("an empty one"));
-        assert!(cluster.answers(0, true, SOON));
-        cluster.replace_disk(2, None);
-        assert!(cluster.answers(2, true, EVER));
     }
 }

@@ -4,6 +4,7 @@
 
 mod catching_up;
 mod cluster;
+mod images;
 
 use cortado_catalog::Lag;
 use rand::RngExt;
