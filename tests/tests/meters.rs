@@ -26,6 +26,7 @@ mod outputs;
 mod products;
 mod queries;
 mod replays;
+mod restores;
 mod retention;
 mod shards;
 mod snapshots;

@@ -22,7 +22,13 @@ pub(crate) struct Index {
     pub(crate) created_ms: i64,
     /// Whether its command has left objects out.
     pub(crate) is_partial: bool,
+    /// Whether it has all idempotency keys, partial or not. Up to release 0.3.0, `--only` left them out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_keys: bool,
     pub(crate) objects: Vec<Object>,
+    /// The tables and the sequences that it has left out although its tables need them, without their parts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) needed: Vec<Object>,
     /// Ordered by id.
     pub(crate) streams: Vec<Stream>,
     pub(crate) files: Vec<File>,
@@ -168,6 +174,7 @@ mod tests {
             objects: objects.into(),
             streams,
             files: File::of_part(part).collect(),
+            ..Index::default()
         };
         assert_eq!(
             Vec::from_iter(index.files.iter().map(|file| file.extent.numbers.count())),
@@ -176,6 +183,8 @@ mod tests {
 
         let mut golden = Golden::new(Format::Payloads, "backups");
         golden.text("index", serde_json::to_string(&index).unwrap());
+        let linked = Index { has_keys: true, needed: vec![Object::default()], ..Index::default() };
+        golden.text("index with needs", serde_json::to_string(&linked).unwrap());
         golden.text("name of a file", index.files[0].name());
         golden.bytes("frame", &crate::format::seal("name", b"content"));
         golden.check();

@@ -12,6 +12,7 @@ mod create;
 mod entries;
 mod format;
 mod index;
+mod links;
 mod listing;
 mod lock;
 mod pace;

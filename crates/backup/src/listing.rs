@@ -10,7 +10,7 @@ use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, frame};
 use cortado_sdk::{Error, Requests, requests, streams, terms};
 use cortado_session::Session;
-use cortado_session::tables::{belongings_of, table_of_companion};
+use cortado_session::tables::{belongings_of, needs_of, table_of_companion};
 use cortado_stream::{Cut, DEAD_PROCESSING};
 
 use crate::index::{File, Index, Stream};
@@ -44,6 +44,7 @@ async fn list_once(
     let mut index = Index {
         created_ms: terms::now_ms(),
         is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
+        has_keys: true,
         ..Index::default()
     };
     let (objects, names) = session.pin().await?;
@@ -61,6 +62,13 @@ async fn list_once(
     index.objects.iter().for_each(|object| _ = belongings.remove(&object.id));
     for object in objects.iter().filter(|object| belongings.contains(&object.id)) {
         index.objects.push(session.export(object).await?);
+    }
+    let mut needed = BTreeSet::from_iter(index.objects.iter().flat_map(needs_of));
+    index.objects.iter().for_each(|object| _ = needed.remove(&object.id));
+    for object in objects.iter().filter(|object| needed.contains(&object.id)) {
+        let mut object = session.export(object).await?;
+        object.content.iter_mut().for_each(|content| content.parts.clear());
+        index.needed.push(object);
     }
     for (item, name) in Item::of_names(&names).filter(|(item, _)| selection.has(item)) {
         let described = match session.await_commits(item.id).await {

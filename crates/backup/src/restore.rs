@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_protocol::backup::Heritage;
-use cortado_protocol::catalog::{CHANGES, Object, RIGHTS, schema_of};
+use cortado_protocol::catalog::{Object, RIGHTS, schema_of};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::JobSpec;
@@ -11,12 +11,13 @@ use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::rights::Right;
 use cortado_protocol::{Edge, JobId, SlotSet, home_slot};
 use cortado_sdk::{Error, Requests, requests, terms};
-use cortado_session::{Session, follow_restore, restored_id};
+use cortado_session::{Import, SavedKeys, Session, TABLE_OF_KEYS, follow_restore, restored_id};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
 use crate::entries;
 use crate::index::{DATA, File, Index, Stream, Summary};
+use crate::links::{Links, Needs, free_sequence_names};
 use crate::repository::{AT_ONCE, Repository, Watcher};
 use crate::selection::{Item, Selection, retain_with_belongings, some_of};
 
@@ -38,6 +39,14 @@ struct Rights {
     object: Object,
     /// Those that a partial restore needs.
     schemas: Option<BTreeSet<String>>,
+}
+
+/// How the objects fit into the cluster.
+struct Fit {
+    rights: Option<Rights>,
+    links: Links,
+    /// Whether all that the cluster had is restored.
+    is_whole: bool,
 }
 
 /// Restores the backup with this id, or the newest one, into the cluster of an admin's session.
@@ -65,7 +74,8 @@ pub async fn restore(
         objects.iter().map(Item::of_object).chain(Item::of_names(&names).map(|(item, _)| item)),
     );
     let rights = index.objects.extract_if(.., |object| object.owner == RIGHTS.0).next();
-    let (keys, taken): (Vec<_>, Vec<_>) =
+    let needs = Needs::of(&index);
+    let (hidden, taken): (Vec<_>, Vec<_>) =
         narrow(&mut index, selection, &existing, rights.is_some())
             .into_iter()
             .partition(Item::is_hidden);
@@ -82,13 +92,13 @@ pub async fn restore(
             )));
         }
     }
-    for Item { owner, name, .. } in keys {
-        let what = match name == CHANGES.1 {
-            true => "the rows of cortado_changes".to_owned(),
-            false => format!("the idempotency keys of '{owner}'"),
-        };
-        watcher.warn(&format!("{what} are left as they are, because the cluster has some"));
+    let links = needs.find(&index.objects, &objects, selection)?;
+    if !hidden.is_empty() {
+        watcher
+            .warn("the rows of cortado_changes are left as they are, because the cluster has some");
     }
+    let renamed = free_sequence_names(&mut index.objects, &existing, rights.is_some());
+    renamed.iter().for_each(|warning| watcher.warn(warning));
 
     let items = index.items();
     let names = items.iter().flat_map(|item| item.views.iter().chain([&item.name]));
@@ -97,13 +107,14 @@ pub async fn restore(
     let schemas =
         is_partial.then(|| names.filter_map(|name| schema_of(name)).map(str::to_owned).collect());
     let rights = rights.map(|object| Rights { object, schemas });
+    let fit = Fit { rights, links, is_whole: !is_partial && taken.is_empty() };
     let ids = new_ids(session, &index).await?;
     index.files.retain(|file| ids.contains_key(&file.job));
     store(cluster, source, &index.files, &ids, watcher).await.map_err(in_vain)?;
     let paused = index.streams.iter().filter(|stream| stream.heritage.has_webhooks);
     let paused = paused.map(|stream| stream.spec.plan_name.clone()).collect();
     let restored = Restored { backup: index.summary(id), paused };
-    give_names(cluster, session, index, rights, ids, watcher).await.map_err(|error| {
+    give_names(cluster, session, index, fit, ids, watcher).await.map_err(|error| {
         watcher.warn("some objects may be restored, each of them whole; --skip-existing restores the others");
         if error.is_stale() { Error::conflict("a name was taken during the restore, or the cluster has not heard from it for too long") } else { error }
     })?;
@@ -133,7 +144,9 @@ fn narrow(
     let mut stays = |item: Item| {
         let (is_selected, is_free) = (
             selection.has(&item),
-            !existing.iter().any(|present| present.collides_with(&item, has_schemas)),
+            // Idempotency keys join those of the cluster.
+            item.name == TABLE_OF_KEYS
+                || !existing.iter().any(|present| present.collides_with(&item, has_schemas)),
         );
         taken.extend((is_selected && !is_free).then_some(item));
         is_selected && is_free
@@ -200,7 +213,7 @@ async fn give_names(
     cluster: &dyn Requests,
     session: &mut Session,
     mut index: Index,
-    rights: Option<Rights>,
+    Fit { rights, links, is_whole }: Fit,
     mut ids: BTreeMap<JobId, JobId>,
     watcher: &dyn Watcher,
 ) -> Result<(), Error> {
@@ -214,28 +227,46 @@ async fn give_names(
             part.id = ids[&part.id];
         }
     }
-    ids.extend(new_objects);
-    for object in &mut index.objects {
-        follow_restore(object, &ids)?.iter().for_each(|warning| watcher.warn(warning));
+    ids.extend(new_objects.iter().copied());
+    let mut linked = ids.clone();
+    linked.extend(links.iter().map(|(old, (present, _))| (*old, *present)));
+    let mut all = Import {
+        streams: index
+            .streams
+            .iter()
+            .map(|own| (own.spec.job, own.spec.plan_name.clone()))
+            .collect(),
+        links: links.into_values().collect(),
+        keys: SavedKeys { is_whole, ..SavedKeys::default() },
+        ..Import::default()
+    };
+    for ((old, _), mut object) in new_objects.into_iter().zip(std::mem::take(&mut index.objects)) {
+        follow_restore(&mut object, &linked)?.iter().for_each(|warning| watcher.warn(warning));
+        match object.name == TABLE_OF_KEYS {
+            true => all.keys.tables.push(object),
+            false => all.objects.push((old, object)),
+        }
     }
+    all.keys.are_all = index.has_keys || !index.is_partial || !all.keys.tables.is_empty();
     let Some(Rights { object, schemas }) = &rights else {
-        return name_objects(cluster, session, index, &ids).await;
+        return name_objects(cluster, session, (all, index), &ids, watcher).await;
     };
     // First, so that no object is there without its schema and its grants.
     let warnings = session.import_rights(object, &ids, schemas.as_ref()).await?;
     warnings.iter().for_each(|warning| watcher.warn(warning));
     // After an error, a name may still come. The lists of the others end by themselves.
-    name_objects(cluster, session, index, &ids).await?;
+    name_objects(cluster, session, (all, index), &ids, watcher).await?;
     session.end_import(&ids.into_values().collect()).await
 }
 
 async fn name_objects(
     cluster: &dyn Requests,
     session: &mut Session,
-    index: Index,
+    (all, index): (Import, Index),
     ids: &BTreeMap<JobId, JobId>,
+    watcher: &dyn Watcher,
 ) -> Result<(), Error> {
-    session.import(index.objects).await?;
+    session.import(all).await?.iter().for_each(|warning| watcher.warn(warning));
     let created_ms = index.created_ms.unsigned_abs();
     for Stream { spec, rules, batches, heritage, .. } in index.streams {
         let age_ms =

@@ -7,7 +7,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object, RIGHTS, schema_of};
 use cortado_sdk::Error;
 use cortado_session::tables::belongings_of;
-use cortado_session::{Kind, snapshot_name};
+use cortado_session::{Kind, TABLE_OF_KEYS, snapshot_name};
 use serde::{Serialize, Serializer};
 
 /// A table, a plain view, a snapshot, or a stream with its views.
@@ -130,9 +130,14 @@ pub struct Selection {
 impl Selection {
     pub(crate) fn has(&self, item: &Item) -> bool {
         let is_among = |names: &[String]| names.iter().any(|name| item.is_called(name));
-        // No object is whole without its schema and its grants.
+        // No object is whole without its schema, its grants and the idempotency keys of its changes.
         item.owner == RIGHTS.0
+            || item.name == TABLE_OF_KEYS
             || (self.only.is_empty() || is_among(&self.only)) && !is_among(&self.except)
+    }
+
+    pub(crate) fn excepts(&self, item: &Item) -> bool {
+        self.except.iter().any(|name| item.is_called(name))
     }
 
     /// Checks that each name means one of the items that some place has.

@@ -1,30 +1,39 @@
 //! Idempotency keys. Each transaction that has one adds a row to a hidden table of its caller, in the same commit. So a
 //! day of keys takes disk, and no room in the catalog.
 
+mod marks;
+mod restoring;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::Type;
-use cortado_engine::sql::{Query, SqlState, Statement, StoredColumn, quoted};
+use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, StoredColumn, quoted};
 use cortado_protocol::catalog::{Keys, Object};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
 use serde_json::{Value, json};
 
+use self::marks::{UNDONE, mark};
+pub use self::restoring::SavedKeys;
+pub(crate) use self::restoring::restore_keys;
 use crate::tables::Table;
 use crate::terms::now;
 use crate::work::work_of;
 use crate::{Answer, Event, Run, StatementContext};
 
-const TABLE: &str = "\0requests";
-/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, and the id of a load.
-const COLUMNS: [(&str, Type); 6] = [
+/// The name of each caller's table of idempotency keys.
+pub const TABLE: &str = "\0requests";
+/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, the id of a load, and
+/// [`marks`].
+const COLUMNS: [(&str, Type); 7] = [
     ("id", Type::Text),
     ("script", Type::Text),
     ("place", Type::Int),
     ("made", Type::Int),
     ("answers", Type::Text),
     ("job", Type::Text),
+    ("marks", Type::Text),
 ];
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// Most bytes of a key.
@@ -73,15 +82,26 @@ async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>
         format!("{:x}", content_hash(script.as_bytes())),
     ];
     let owner = run.txn.me();
+    Ok(Some((hashes, keys_of(run, owner).await?)))
+}
+
+/// The table of a caller's keys, which may be new.
+async fn keys_of(run: &mut Run<'_>, owner: String) -> Result<Table, Error> {
     let is_own = |object: &&Object| object.owner == owner;
     let listed = run.txn.catalog().await?.named(TABLE).find(is_own).map(|object| object.id);
     if let Some(id) = listed {
-        return Ok(Some((hashes, run.txn.table(id, &Keys::NONE).await?)));
+        return run.txn.table(id, &Keys::NONE).await.map(with_all_columns);
     }
-    let mut columns = COLUMNS.map(|(name, ty)| StoredColumn::new(name, ty)).to_vec();
-    columns[0].constraints.key = Some(0);
     let id = run.txn.new_id().await?.job();
-    Ok(Some((hashes, Table { id, name: TABLE.to_owned(), owner, columns, ..Table::default() })))
+    Ok(with_all_columns(Table { id, name: TABLE.to_owned(), owner, ..Table::default() }))
+}
+
+/// Adds the columns that a table of keys lacks, because it is new or of an earlier release.
+fn with_all_columns(mut table: Table) -> Table {
+    let lacking = COLUMNS.into_iter().skip(table.columns.len());
+    table.columns.extend(lacking.map(|(name, ty)| StoredColumn::new(name, ty)));
+    table.columns[0].constraints.key = Some(0);
+    table
 }
 
 /// The answers of the transaction that begins with this statement, if it is committed already.
@@ -91,18 +111,24 @@ pub(crate) async fn recall(
 ) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
     let Some(([id, script], table)) = keyed_request(run).await? else { return Ok(None) };
     let query = Query::generated(format!(
-        "SELECT script, answers, job FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
+        "SELECT script, answers, job, marks FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
         quoted(TABLE),
         kept_of(&table)
     ));
     let sources = [(TABLE.to_owned(), table.stored())].into();
     let row = run.aside().reading(&sources).query(work_of(&query)).await?.values(1)?.pop();
-    let Some([Some(earlier), Some(answers), Some(job)]) = row.as_deref() else {
+    let Some([Some(earlier), Some(answers), Some(job), marks]) = row.as_deref() else {
         return Ok(None);
     };
     if *earlier != script {
         return Err(Error::conflict(
             "this idempotency key was used for other statements or parameters; choose a new key",
+        ));
+    }
+    if marks.as_ref().is_some_and(|marks| marks.contains(UNDONE)) {
+        return Err(Error::conflict(
+            "a restore may have taken back a part of what was done under this idempotency key; look at its tables, and \
+             make the missing changes with a new key",
         ));
     }
     run.txn.await_earlier_commit().await?;
@@ -129,8 +155,11 @@ pub(crate) async fn remember(
     let load = run.runner.intake().load.filter(|_| !run.cx.is_in_block);
     let (job, made) =
         (load.map(|load| load.job().to_string()).unwrap_or_default(), now().as_secs());
+    let changed = run.txn.changed_names().await?;
+    let named = changed.iter().filter(|(_, name)| !name.contains(HIDDEN));
+    let marks = Vec::from_iter(named.map(|(id, name)| mark(*id, name))).join(" ");
     let row = Query::generated(format!(
-        "VALUES ('{id}', '{script}', {at}, {made}, '{answers}', '{job}')"
+        "VALUES ('{id}', '{script}', {at}, {made}, '{answers}', '{job}', '{marks}')"
     ));
     let step = table.new_rows(Default::default(), Vec::new(), row);
     let written = run.aside().write(&mut table, step).await?;

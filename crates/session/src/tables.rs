@@ -17,7 +17,7 @@ mod transaction;
 pub use self::extras::{Extras, table_of_companion};
 pub use self::steps::Step;
 pub(crate) use self::steps::{WrittenOrder, clauses_of};
-pub use self::table::{ParsedDefinition, Table, belongings_of};
+pub use self::table::{ParsedDefinition, Table, belongings_of, needs_of, numbered_name};
 pub(crate) use self::table::{definition_of, extras_of, follow_table};
 pub(crate) use self::temporary::TemporaryTables;
 pub use self::transaction::CatalogTransaction;

@@ -24,6 +24,7 @@ use crate::statements::notes::move_notes;
 use crate::statements::queries::{Planned, plan_reports};
 use crate::statements::tables::compaction::{compact, due_tables};
 use crate::statements::tables::job_rows::{delete_job, table_of_job};
+use crate::statements::tables::restoring::{Import, import};
 use crate::statements::tables::resume::{resumable, resume};
 use crate::stream_rights::StreamRights;
 use crate::streams::files::write_events;
@@ -32,8 +33,6 @@ use crate::tables::definition_of;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Listener, Script, losses};
 
-/// About the most bytes of one commit of an import.
-const COMMIT_BYTES: usize = 1 << 20;
 /// The script of work that no statement has asked for.
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);
 
@@ -374,26 +373,16 @@ impl Session {
         Box::pin(async move { self.txn.new_id().await })
     }
 
-    /// Creates objects whose parts are stored, in as few commits as they fit. Snapshots come last.
+    /// Creates objects whose parts are stored. Returns warnings.
     ///
     /// # Errors
-    /// With the code of a failed serialization if a name is taken, or if the lease has ended.
-    pub fn import(&mut self, mut objects: Vec<Object>) -> Reply<'_, ()> {
+    /// With the code of a failed serialization if a name is taken, or if the lease has ended. [`Error::Conflict`] if a
+    /// table does not fit one that it references.
+    pub fn import(&mut self, all: Import) -> Reply<'_, Vec<String>> {
         Box::pin(async move {
-            objects.sort_by_key(|object| object.kind == ObjectKind::Snapshot);
-            let mut bytes = 0;
-            for object in objects {
-                bytes += 256 + object.content.as_ref().map_or(0, |content| content.bytes());
-                self.txn.catalog().await?.put(object);
-                if bytes >= COMMIT_BYTES {
-                    self.txn.commit().await?;
-                    self.txn.renew();
-                    bytes = 0;
-                }
-            }
-            self.txn.commit().await?;
+            let warnings = import(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), all).await;
             self.txn.end();
-            Ok(())
+            warnings
         })
     }
 }

@@ -9,6 +9,7 @@ pub(super) mod insert;
 pub(crate) mod integrity;
 pub(crate) mod job_rows;
 mod replacing;
+pub(crate) mod restoring;
 pub(crate) mod resume;
 pub(crate) mod returning;
 pub(super) mod update;

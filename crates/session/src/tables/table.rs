@@ -11,6 +11,7 @@ use cortado_engine::sql::{
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Object, schema_of};
+use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
@@ -336,6 +337,26 @@ pub(crate) fn extras_of(object: &Object) -> Extras {
 #[must_use]
 pub fn belongings_of(object: &Object) -> Vec<JobId> {
     extras_of(object).belongings().collect()
+}
+
+/// The tables that a table references and the sequences that it uses, given its content.
+#[must_use]
+pub fn needs_of(object: &Object) -> Vec<JobId> {
+    extras_of(object).referenced().collect()
+}
+
+/// The first free name that a number at the end makes of a taken one, as PostgreSQL chooses it.
+#[must_use]
+pub fn numbered_name(name: &str, is_free: impl Fn(&str) -> bool) -> String {
+    let mut number = 1_u64;
+    loop {
+        let end = number.to_string();
+        let new = name[..name.floor_char_boundary(NAME_BYTES - end.len())].to_owned() + &end;
+        if is_free(&new) {
+            return new;
+        }
+        number += 1;
+    }
 }
 
 /// Gives a restored table the new ids of its companions and of other tables. Returns what it loses, in words.

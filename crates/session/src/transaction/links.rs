@@ -21,6 +21,14 @@ impl Transaction {
         self.catalog.as_ref().is_some_and(|catalog| !catalog.deferrals.suspects.is_empty())
     }
 
+    /// The ids and the full names of the objects and the streams that it changes.
+    pub(crate) async fn changed_names(&mut self) -> Result<Vec<(JobId, String)>, Error> {
+        let streams = self.events.iter().map(|(id, new)| (*id, new.stream.listed.full.clone()));
+        let mut all = Vec::from_iter(streams);
+        all.extend(self.catalog().await?.changed().map(|object| (object.id, object.full_name())));
+        Ok(all)
+    }
+
     /// The table at the other end of a foreign key; `None` if it is gone. Only a node sees those of other owners.
     pub(crate) async fn linked_table(&mut self, id: JobId) -> Result<Option<Table>, Error> {
         let catalog = self.catalog().await?;
