@@ -1,6 +1,8 @@
 //! Disks of real processes that refuse to sync or return wrong bits. The reports still equal the
 //! oracle's; a node fetches from other nodes what its disk has damaged.
 
+mod state_files;
+
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::path::Path;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use cortado_core::{Core, ENTRY_RECORD, RecordRef, StateFile};
 use cortado_log::{AlternatingFile, FileStorage, Log, LogConfig, StateError, StateFiles, Storage};
 use cortado_membership::{KnownPeer, next_generation};
@@ -56,6 +56,17 @@ impl NodeState {
         }
     }
 
+    /// Reads a file that a node can do without, as on a new disk. Its next write replaces a damaged one.
+    fn read_dispensable<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {
+        match self.read(name) {
+            Err(error) if is_damage(&error) => {
+                tracing::warn!(file = name, "a state file is damaged; the node does without it");
+                Ok(None)
+            }
+            read => read,
+        }
+    }
+
     fn write<T: Serialize>(&self, name: &str, value: &T) -> anyhow::Result<()> {
         Ok(self.0.write(name, &frame::to_postcard(value))?)
     }
@@ -65,7 +76,7 @@ impl NodeState {
     /// # Errors
     /// If the disk fails.
     pub fn next_generation(&self, unix_ms: u64) -> anyhow::Result<u64> {
-        let next = next_generation(self.read(GENERATION)?, unix_ms);
+        let next = next_generation(self.read_dispensable(GENERATION)?, unix_ms);
         self.save_generation(next)?;
         Ok(next)
     }
@@ -87,7 +98,7 @@ impl NodeState {
             return Ok(());
         }
         let name = &StateFile::Crashes.name();
-        let mut all: Vec<(JobId, Crash)> = self.read(name)?.unwrap_or_default();
+        let mut all: Vec<(JobId, Crash)> = self.read_dispensable(name)?.unwrap_or_default();
         all.extend(crashes);
         self.write(name, &all)
     }
@@ -97,8 +108,12 @@ impl NodeState {
     /// # Errors
     /// If the disk fails.
     pub fn peers(&self) -> anyhow::Result<Vec<KnownPeer>> {
-        Ok(self.read(PEERS)?.unwrap_or_default())
+        Ok(self.read_dispensable(PEERS)?.unwrap_or_default())
     }
+}
+
+fn is_damage(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(StateError::Damaged(_)))
 }
 
 /// The node that owns the data folder. The log knows its own id, and sets segments of other logs aside.
@@ -108,9 +123,15 @@ struct Owner {
     node: NodeId,
 }
 
+/// The path of a state file, for a message.
+fn path_of(folder: &Path, name: &str) -> String {
+    folder.join(format!("state-{name}")).display().to_string()
+}
+
 /// A node's disk, opened and locked.
 #[derive(Clone)]
 pub struct Disk {
+    folder: PathBuf,
     storage: Arc<dyn Storage>,
     original: Original,
     /// The files that each commit changes, by name.
@@ -162,7 +183,15 @@ impl Disk {
         cortado_upgrade::check(&storage)
             .with_context(|| format!("can't use the data folder {}", folder.display()))?;
         let state = NodeState::new(StateFiles::new(Arc::clone(&storage)));
-        match state.read(OWNER)? {
+        let owner = state.read(OWNER).map_err(|error| match is_damage(&error) {
+            true => anyhow!(
+                "{} is damaged, and names the node that owns the folder: if that is {node} of '{cluster}', \
+                 delete the file and start again",
+                path_of(folder, OWNER)
+            ),
+            false => error,
+        });
+        match owner? {
             None => state.write(OWNER, &Owner { cluster: cluster.to_owned(), node })?,
             Some(Owner { cluster: theirs, node: other })
                 if (theirs.as_str(), other) != (cluster, node) =>
@@ -179,6 +208,7 @@ impl Disk {
             (file.name(), Mutex::new(AlternatingFile::new(Arc::clone(&storage), file.name())))
         });
         Ok(Self {
+            folder: folder.to_owned(),
             storage,
             original: Original::of(folder),
             catalogs: Arc::new(catalogs.into()),
@@ -221,9 +251,9 @@ impl Disk {
     /// Restores the core from the files beside the log. Call it before [`Self::open_log`].
     ///
     /// # Errors
-    /// If the disk fails, or a file is of another version.
+    /// If the disk fails, or a file is damaged or of another version.
     pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
-        let mut salvaged = None;
+        let (mut salvaged, mut lost) = (None, Vec::new());
         for file in StateFile::all() {
             let name = &file.name();
             let catalog = self.catalogs.get(name);
@@ -233,10 +263,11 @@ impl Disk {
                 salvaged = salvaged.or_else(|| lock(damaged).salvage());
                 continue;
             }
-            let read = read.context(
-                "repair the disk, or delete the damaged file and start once with --restored, so that peers refill it",
-            );
-            if let Some(bytes) = read? {
+            if matches!(read, Err(StateError::Damaged(_))) {
+                lost.push(file);
+                continue;
+            }
+            if let Some(bytes) = read.context("repair the disk")? {
                 core.restore_state(file, &bytes)
                     .with_context(|| format!("can't read the state file '{name}'"))?;
             }
@@ -244,7 +275,36 @@ impl Disk {
         // One power cut may tear the files of all voters. Like the second file, this counts only if nothing better does.
         salvaged
             .map_or(Ok(()), |bytes| core.restore_state(StateFile::CatalogCopy, &bytes))
-            .context("can't read the catalog")
+            .context("can't read the catalog")?;
+        self.give_up(lost, core)
+    }
+
+    /// Goes on without some damaged files, or says which ones to delete. The loss is on disk first, so whoever starts the
+    /// node next, it counts for no quorum until its peers have refilled it.
+    fn give_up(&self, mut lost: Vec<StateFile>, core: &mut Core) -> anyhow::Result<()> {
+        if lost.extract_if(.., |file| *file == StateFile::Crashes).count() > 0 {
+            tracing::warn!("the notes about this node's crashes are damaged; it does without them");
+            self.state.write(&StateFile::Crashes.name(), &Vec::<(JobId, Crash)>::new())?;
+        }
+        if lost.is_empty() {
+            return Ok(());
+        }
+        self.note_loss(core)?;
+        // That has replaced this file.
+        lost.retain(|file| *file != StateFile::Peers);
+        if lost.is_empty() {
+            tracing::error!("the notes about the peers' logs are damaged; peers refill this node");
+            return Ok(());
+        }
+        let paths = Vec::from_iter(lost.iter().map(|file| path_of(&self.folder, &file.name())));
+        let remedy = match self.state.peers()?.is_empty() {
+            false => "delete that, and start the node while its peers run, so that they refill it",
+            true => {
+                "this node knows no peer that has a copy. Restore a backup into an empty folder; or delete that, \
+                 start again, and repeat the changes of tokens, the revocations and the deletions of jobs"
+            }
+        };
+        bail!("a state file is damaged: {}; {remedy}", paths.join(", "))
     }
 
     /// Puts the node in doubt if its folder is a copy, or if the operator says that it `is_restored`. Call it after
