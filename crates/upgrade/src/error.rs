@@ -37,6 +37,12 @@ pub enum UpgradeError {
          migration; nothing was changed: move the folder away, and the other nodes refill an empty one"
     )]
     Mixed,
+    /// The file with its versions is damaged. Without that file, the next start finds out what to migrate.
+    #[error(
+        "its file state-formats is damaged; nothing was changed: unless a newer release has run on the folder, \
+         delete that file and start again"
+    )]
+    Unknown,
     /// There is no room for the new files.
     #[error("the disk is full; no data is lost: free some space and start the node again")]
     Full,

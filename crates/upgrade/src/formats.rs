@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_log::{StateFiles, Storage};
+use cortado_log::{StateError, StateFiles, Storage};
 use cortado_protocol::{PROTOCOL_VERSION, frame};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,11 @@ impl Formats {
     /// # Errors
     /// If the disk fails, or the file is damaged.
     pub fn read(storage: &Arc<dyn Storage>) -> Result<Option<Self>, UpgradeError> {
-        let Some(bytes) = StateFiles::new(Arc::clone(storage)).read(FILE)? else { return Ok(None) };
+        let read = match StateFiles::new(Arc::clone(storage)).read(FILE) {
+            Err(StateError::Damaged(_)) => return Err(UpgradeError::Unknown),
+            read => read?,
+        };
+        let Some(bytes) = read else { return Ok(None) };
         let unreadable = |error| UpgradeError::Disk(format!("state file '{FILE}': {error}"));
         frame::first_of_postcard(&bytes).map(Some).map_err(unreadable)
     }

@@ -32,7 +32,8 @@ fn start_as_advised(cluster: &Cluster, node: &str) -> String {
         let advice = cluster.log(node).lines().last().unwrap().to_owned();
         let mut named = state_files(cluster, node);
         named.retain(|file| {
-            [" ", ",", ";"].iter().any(|end| advice.contains(&(path_text(file) + end)))
+            let name = file.file_name().unwrap();
+            advice.split([' ', ',', ';', '/']).any(|word| word == name)
         });
         assert!(advice.contains("delete") && !named.is_empty(), "{advice}");
         named.iter().for_each(|file| fs::remove_file(file).unwrap());
