@@ -220,10 +220,9 @@ impl Group {
                 let both = [voter_id, self.log.voter_id()];
                 let is_confirmed = term == self.log.term()
                     && self.log.config().is_majority(|voter| both.contains(&voter));
-                if !is_confirmed {
-                    leader.on_ask(view, &self.log, (node, id), out);
-                } else if !leader.has(node, id) {
-                    leader.answer_when_applied(&self.log, node, id);
+                match is_confirmed {
+                    true => leader.answer_when_applied(&self.log, node, id),
+                    false => leader.on_ask(view, &self.log, (node, id), out),
                 }
             }
             (Message::Synced(synced), None) if synced.voter == self.log.voter_id() => {

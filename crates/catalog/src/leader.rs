@@ -77,8 +77,11 @@ impl Leader {
     }
 
     /// Takes a request that needs no round: its sender has confirmed this leader, or the commit of its changes will.
+    /// If it has come before, it waits for its round no more, whose messages may be lost.
     pub(crate) fn answer_when_applied(&mut self, log: &Log, node: NodeId, id: u64) {
-        self.asked.insert(node, Asked { id, index: log.last().index, round: None });
+        let earlier = self.asked.get(&node).filter(|asked| asked.id == id);
+        let index = earlier.map_or(log.last().index, |asked| asked.index);
+        self.asked.insert(node, Asked { id, index, round: None });
     }
 
     /// Whether the log has the changes of this request already.
