@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
 use crate::backup::{EntryRequest, Heritage};
-use crate::catalog::{CatalogRequest, Fate, Listing, Objects, Verdict};
+use crate::catalog::{CatalogRequest, Fate, Listing, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};

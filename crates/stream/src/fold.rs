@@ -13,7 +13,6 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet};
 
 use crate::batch_set::{Batch, contains, extend, insert, minus};
-use crate::compressed::Density;
 use crate::dedup::{Dedup, Role, Sighting, SlotIds};
 use crate::delta::Delta;
 use crate::event::Facts;

@@ -90,8 +90,6 @@ pub struct Heritage {
     pub is_whole: bool,
     /// The hashes of the keys whose retired events it leaves out, in order.
     pub forgotten: Vec<u128>,
-    /// Whether it keeps the states that it does not use, which needs protocol 25.
-    pub has_shelves: bool,
 }
 
 /// What the old view of a [`Heritage`] knows of its retired events as a whole.

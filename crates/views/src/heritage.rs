@@ -62,15 +62,10 @@ impl Compaction {
         old: &'v View,
         new: &'v View,
     ) -> Result<Option<Inheritance<'v>>, TreeError> {
-        let (heritage, heir) =
-            self.heritage.as_ref().zip(Heir::new(old, new)).ok_or(TreeError::Malformed)?;
-        Ok(self.legacy.as_ref().map(|legacy| {
-            Inheritance::new(
-                heir,
-                legacy.lineage.clone(),
-                self.aging.retired_ms,
-                heritage.has_shelves,
-            )
-        }))
+        let heir = self.heritage.as_ref().and(Heir::new(old, new)).ok_or(TreeError::Malformed)?;
+        Ok(self
+            .legacy
+            .as_ref()
+            .map(|legacy| Inheritance::new(heir, legacy.lineage.clone(), self.aging.retired_ms)))
     }
 }

@@ -5,8 +5,6 @@
 //! events that the unguarded query has counted.
 //!
 //! States and manifests store these hashes, so they must not change between releases.
-//!
-//! A *spelling* is a hash of the exact operations and types. Nodes of protocol 24 see a difference wherever it differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,30 +57,23 @@ pub(super) struct Meanings {
     pub(super) states: Vec<u64>,
     pub(super) columns: Vec<u64>,
     pub(super) having: u64,
-    /// The spellings of the keys, and those of the aggregates with their rows.
-    pub(super) spelled_keys: Vec<u64>,
-    pub(super) spelled_states: Vec<u64>,
 }
 
 impl Meanings {
     pub(super) fn of(halves: &Halves, scalars: &Scalars, tables: &[Table]) -> Self {
         let (columns, scans) = Default::default();
-        let mut reader = Reader { scalars, tables, columns, scans, spelling: 0 };
+        let mut reader = Reader { scalars, tables, columns, scans };
         let mut population = reader.relation(&halves.input);
         let (mut keys, mut states, mut groups) = (Vec::new(), Vec::new(), BTreeMap::new());
-        let (mut spelled_keys, mut spelled_states) = (Vec::new(), Vec::new());
         for (id, node) in &halves.keys {
             let key = reader.node(*node);
             keys.push((key.hash, scalars.ty(*node)));
-            spelled_keys.push(key.spelling);
             groups.insert(*id, Meaning::plain(key.hash));
         }
         let mut needed = Vec::new();
         for (id, aggregate) in &halves.aggregates {
             let arguments = Vec::from_iter(aggregate.arguments().map(|node| reader.node(node)));
             let state = hash(&state_name(aggregate), arguments.iter().map(|node| node.hash));
-            let spellings = arguments.iter().map(|node| node.spelling).chain([reader.spelling]);
-            spelled_states.push(hash(&format!("{:?}", aggregate.over(|_| 0)), spellings));
             let value = arguments.into_iter().next().filter(|_| skips_nulls(aggregate));
             needed.push(value.map(|value| value.needed).unwrap_or_default());
             let outcome =
@@ -96,7 +87,7 @@ impl Meanings {
         reader.columns.append(&mut groups);
         let columns = halves.results.iter().map(|node| reader.node(*node).hash).collect();
         let having = hash("having", reader.conditions(&halves.having));
-        Self { population, keys, states, columns, having, spelled_keys, spelled_states }
+        Self { population, keys, states, columns, having }
     }
 }
 
@@ -168,7 +159,6 @@ fn type_name(ty: Type) -> String {
 #[derive(Clone, Debug, Default)]
 struct Meaning {
     hash: u64,
-    spelling: u64,
     /// It fails if one of these is zero.
     divisors: BTreeSet<u64>,
     /// It has no value if one of these is zero or null.
@@ -209,8 +199,6 @@ struct Reader<'r> {
     columns: BTreeMap<ColumnId, Meaning>,
     /// The number of scans of each table so far.
     scans: BTreeMap<usize, u64>,
-    /// That of all operators so far.
-    spelling: u64,
 }
 
 impl Reader<'_> {
@@ -219,17 +207,11 @@ impl Reader<'_> {
         // The operands of a node come before it.
         for id in self.scalars.program.below([root]) {
             let (op, ty) = (self.scalars.op(id), self.scalars.ty(id));
-            let spelled = |meaning: Meaning, name: String| {
-                let operands = op.operands().into_iter().map(|node| known[&node].spelling);
-                Meaning { spelling: hash(&format!("{name} {ty:?}"), operands), ..meaning }
-            };
             let meaning = match (op, self.scalars.program.literal(id)) {
                 (Op::Column(column), _) => self.columns.get(column).cloned().unwrap_or_default(),
-                (Op::Null, _) => spelled(Meaning::plain(null()), String::new()),
-                (_, Some(literal)) => {
-                    spelled(Meaning::plain(literal_hash(literal, ty)), format!("{literal:?}"))
-                }
-                _ => spelled(self.operation(id, &known), format!("{:?}", op.with_operands(|_| 0))),
+                (Op::Null, _) => Meaning::plain(null()),
+                (_, Some(literal)) => Meaning::plain(literal_hash(literal, ty)),
+                _ => self.operation(id, &known),
             };
             known.insert(id, meaning);
         }
@@ -294,7 +276,7 @@ impl Reader<'_> {
         if !ignores_widths(op) {
             name.extend(nodes.iter().chain([&id]).map(|node| type_name(self.scalars.ty(*node))));
         }
-        Meaning { hash: hash(&name, hashes), divisors, needed, ..Meaning::default() }
+        Meaning { hash: hash(&name, hashes), divisors, needed }
     }
 
     fn text(&self, node: NodeId) -> Option<&str> {
@@ -314,12 +296,6 @@ impl Reader<'_> {
         all
     }
 
-    /// Adds an operator with these expressions to the spelling.
-    fn spell(&mut self, name: &str, nodes: &[NodeId]) {
-        let nodes = nodes.iter().map(|node| self.node(*node).spelling);
-        self.spelling = hash(name, nodes.chain([self.spelling]));
-    }
-
     fn relation(&mut self, relation: &Relation) -> Population {
         let of_source = |source| Population { source, ..Population::default() };
         match relation {
@@ -333,14 +309,12 @@ impl Reader<'_> {
             }
             Relation::Filter { input, conditions } => {
                 let mut rows = self.relation(input);
-                self.spell("filter", conditions);
                 rows.conditions.append(&mut self.conditions(conditions));
                 rows
             }
             // Only the optimizer gives a join keys.
             Relation::Join(join) => {
                 let (left, right) = (self.relation(&join.left), self.relation(&join.right));
-                self.spell(&format!("{:?}", join.kind), &join.conditions);
                 let mut conditions = self.conditions(&join.conditions);
                 let source = match join.kind {
                     JoinKind::Inner => {
@@ -356,7 +330,7 @@ impl Reader<'_> {
                         ));
                         let source = hash(&name.to_string(), [left.source, matched]);
                         if let JoinKind::Mark(column) = kind {
-                            self.define(column, source, self.spelling);
+                            self.define(column, source);
                         }
                         source
                     }
@@ -364,10 +338,9 @@ impl Reader<'_> {
                 Population { conditions, ..of_source(source) }
             }
             Relation::Values { columns, rows } => {
-                self.spell(&format!("{} rows", rows.len()), &rows.concat());
                 for (at, id) in columns.iter().enumerate() {
                     let values = hash("values", rows.iter().map(|row| self.node(row[at]).hash));
-                    self.define(*id, values, hash("column", [self.spelling, at as u64]));
+                    self.define(*id, values);
                 }
                 of_source(hash("rows", [rows.len() as u64]))
             }
@@ -383,18 +356,16 @@ impl Reader<'_> {
             Table::Stored(_) => hash(table.name(), [*scans]),
             _ => hash("events", []),
         };
-        let (fields, ordinal) = (table.fields(), self.scans.values().sum());
-        self.spelling = hash("scan", [source, self.spelling]);
+        let fields = table.fields();
         for (id, field) in columns.iter().map(|(id, at)| (*id, &fields[*at])) {
             let ty = if field.ty.is_number() { String::new() } else { type_name(field.ty) };
-            let spelling = hash(&format!("{field:?}"), [source, ordinal]);
-            self.define(id, hash(&field.name, [source, hash(&ty, [])]), spelling);
+            self.define(id, hash(&field.name, [source, hash(&ty, [])]));
         }
         source
     }
 
-    fn define(&mut self, column: ColumnId, hash: u64, spelling: u64) {
-        self.columns.insert(column, Meaning { spelling, ..Meaning::plain(hash) });
+    fn define(&mut self, column: ColumnId, hash: u64) {
+        self.columns.insert(column, Meaning::plain(hash));
     }
 }
 

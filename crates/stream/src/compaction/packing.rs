@@ -15,7 +15,6 @@ use cortado_protocol::{Edge, Slot, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
 use super::letters;
-use crate::compressed::Density;
 use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
