@@ -111,7 +111,7 @@ pub async fn submit(
 
 /// Cancels a job, unless it has ended; returns its state.
 ///
-/// A stream with views ends in order, so its views stay readable and its state becomes "done". If that takes longer
+/// A stream ends in order, so its events and views stay readable and its state becomes "done". If that takes longer
 /// than the cluster's patience, the state is still "running".
 ///
 /// # Errors

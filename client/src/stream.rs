@@ -185,6 +185,19 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     Err(Error::NotFound(format!("there is no stream '{name}'; {advice}")))
 }
 
+/// The secret that signs the requests to an output's webhook, if that names none.
+pub(crate) async fn webhook_secret(
+    cluster: &Cluster,
+    job: JobId,
+    output: &str,
+) -> Result<String, Error> {
+    let request = ClientRequest::Stream(job, StreamRequest::WebhookSecret(output.to_owned()));
+    match cluster.request(&request).await? {
+        (ClientResponse::Chunk, secret) => Ok(String::from_utf8_lossy(&secret).into_owned()),
+        (other, _) => Err(unexpected(&other)),
+    }
+}
+
 /// The first names of some streams, for a message.
 fn names_of(streams: &[ListedJob]) -> Option<String> {
     const SHOWN: usize = 10;

@@ -49,6 +49,6 @@ pub use shim::{CatalogCrash, FailingSync, StarterKiller};
 pub use stream::{case_line, plain_events, short_windows};
 pub use wait::{Deadline, wait_for};
 pub use watch::Watched;
-pub use webhook::Webhook;
+pub use webhook::{Request as WebhookRequest, Webhook};
 
 pub(crate) use turn::Turn;

@@ -12,7 +12,7 @@ tests::share_cluster!(
     [
         each_owner_has_names_of_its_own,
         of_two_transactions_that_have_read_what_the_other_changes_one_fails,
-        the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged,
+        deleting_the_job_of_a_load_is_refused_and_deletes_no_rows,
         explain_tells_a_refused_load_from_one_whose_rows_are_stored
     ]
 );
@@ -183,10 +183,11 @@ fn votes_follow_the_nodes_that_are_added_and_drained() {
 fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     let cluster = Cluster::up(3);
     fs::write(cluster.path("one.csv"), "n\n1\n").unwrap();
+    // The snapshot keeps the first row when the table is dropped.
     sql(
         &cluster,
         &format!(
-            "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t FROM '{}'",
+            "CREATE TABLE t AS SELECT 7 AS n; CREATE SNAPSHOT s; INSERT INTO t FROM '{}'",
             cluster.path("one.csv").display()
         ),
     );
@@ -202,7 +203,8 @@ fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     let file = |node: usize| cluster.nodes()[node].path().join("data/state-catalog");
     cluster.cortado(&["sql", "SHOW TABLES", "--connect", &cluster.address("node-1")]).run().ok();
     cluster.kill("node-1");
-    cluster.cortado(&["delete", &load]).run().ok();
+    sql(&cluster, "DROP TABLE t");
+    wait_for("the load to go", 60, || cluster.try_status(&load).is_none().then_some(()));
     cluster.kill_together(&["node-2", "node-3"]);
     [1, 2].into_iter().for_each(|node| fs::remove_file(file(node)).unwrap());
     ["node-1", "node-2", "node-3"].into_iter().for_each(|node| cluster.start(node));
@@ -296,19 +298,30 @@ fn of_two_transactions_that_have_read_what_the_other_changes_one_fails(cluster: 
     assert_eq!(sql(&cluster, "SELECT count(*), sum(column1) FROM duty"), "1,2");
 }
 
-fn the_rows_of_a_load_can_be_deleted_after_they_were_updated_and_merged(cluster: Cluster) {
+fn deleting_the_job_of_a_load_is_refused_and_deletes_no_rows(cluster: Cluster) {
     fs::write(cluster.path("two.csv"), "n\n1\n2\n").unwrap();
-    sql(
-        &cluster,
-        &format!(
-            "CREATE TABLE t AS SELECT 7 AS n; INSERT INTO t FROM '{}'",
-            cluster.path("two.csv").display()
-        ),
-    );
-    let load = cluster.json(&["jobs"])[0]["job"].take();
+    let file = cluster.path("two.csv").display().to_string();
+    sql(&cluster, &format!("CREATE TABLE t AS FROM '{file}'; INSERT INTO t FROM '{file}'"));
+    let loads = cluster.json(&["jobs"]);
+    let loads =
+        Vec::from_iter(loads.as_array().unwrap().iter().map(|job| job["job"].as_str().unwrap()));
+    assert_eq!(loads.len(), 2);
+    let token = cluster.token("root", "admin");
+    for load in &loads {
+        cluster
+            .cortado(&["delete", load])
+            .run()
+            .exits(2, &["DELETE FROM \"t\"", "DROP TABLE \"t\""]);
+        let (path, headers) = (format!("/api/v1/jobs/{load}"), [("Authorization", &*token)]);
+        assert_eq!(cluster.http("node-1").send("DELETE", &path, &headers, b"").status, 409);
+        assert_eq!(cluster.json(&["cancel", load])["state"], "done");
+    }
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "6");
     sql(&cluster, "UPDATE t SET n = 5 WHERE n = 1; INSERT INTO t VALUES (10); VACUUM t");
-    cluster.cortado(&["delete", load.as_str().unwrap()]).run().ok();
-    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "17");
+    for load in &loads {
+        cluster.cortado(&["delete", load]).run().exits(2, &["DROP TABLE"]);
+    }
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "24");
 }
 
 #[test]
@@ -350,10 +363,14 @@ fn the_id_of_a_small_insert_works_like_that_of_a_load() {
             .run()
             .exits(2, &["another client"]);
     }
+    for stored in [head, job] {
+        cluster.cortado(&["delete", stored]).run().exits(2, &["DELETE FROM", "DROP TABLE"]);
+    }
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "13");
+    sql(&cluster, "DELETE FROM t WHERE n < 7");
     cluster.cortado(&["delete", job]).run().ok();
     cluster.cortado(&["status", job]).run().exits(3, &["deleted"]);
-    assert_eq!(sql(&cluster, "CREATE VIEW v AS SELECT sum(n) FROM t; FROM v"), "7");
-    cluster.cortado(&["delete", head]).run().exits(2, &["the view 'v'"]);
+    assert_eq!(sql(&cluster, "SELECT sum(n) FROM t"), "7");
 }
 
 #[test]

@@ -4,10 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_transport::{Authority, Party};
+use data_encoding::BASE64;
+use ring::hmac;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Cortado, Webhook, path_text, short_windows, wait_for};
+use tests::cluster::{
+    Cluster, Cortado, Webhook, WebhookRequest, path_text, short_windows, wait_for,
+};
 use tests::packages::Python;
 
 const OUTPUT: &str = "analytics.window";
@@ -200,6 +204,59 @@ fn requests_are_signed_and_have_the_plans_headers_and_wait_as_long_as_the_receiv
          print(standardwebhooks.Webhook(secret).verify(body, headers)['webhook'])"
     );
     assert_eq!(python.run(&script).trim(), "a");
+}
+
+/// Whether a request has the signature that a secret gives.
+fn is_signed_by(request: &WebhookRequest, secret: &str) -> bool {
+    let key = BASE64.decode(secret.strip_prefix("whsec_").unwrap().as_bytes()).unwrap();
+    let WebhookRequest { headers, body, .. } = request;
+    let signed = format!("{}.{}.{body}", headers["webhook-id"], headers["webhook-timestamp"]);
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), signed.as_bytes());
+    let expected = format!("v1,{}", BASE64.encode(tag.as_ref()));
+    headers["webhook-signature"].split(' ').any(|signature| signature == expected)
+}
+
+#[test]
+fn a_webhook_that_names_no_secret_and_no_attempts_is_signed_and_gives_no_row_up() {
+    let (cluster, webhook, other) = (Cluster::up(1), Webhook::start(), Webhook::start());
+    let sql = |text: &str| cluster.cortado(&["sql", text]).run().ok();
+    let view = |name: &str, url: String| {
+        format!(
+            "CREATE MATERIALIZED VIEW {name} WITH (webhook = '{url}', first = '10ms', longest = '20ms') AS
+             SELECT id, count(*) AS n FROM events GROUP BY ALL"
+        )
+    };
+    let insert = |id: u32| sql(&format!("INSERT INTO events VALUES ('{id}', '2025-10-07')"));
+    sql("CREATE STREAM events (id text PRIMARY KEY, time timestamp) WITH (time = 'time')");
+    sql(&format!("{}; {}", view("calls", webhook.url()), view("others", other.url())));
+    webhook.refuse(true);
+    insert(1);
+    wait_for("more attempts than can be named", 60, || {
+        (webhook.requests().len() > 100).then_some(())
+    });
+    webhook.refuse(false);
+    wait_for("the row", 30, || webhook.taken().pop());
+    assert_eq!(cluster.rows("deadletter.processing").len(), 0);
+
+    let secret_of = |name: &str| cluster.json(&["events", "secret", name])["secret"].take();
+    let [secret, others] = ["calls", "others"].map(secret_of);
+    let [secret, others] = [&secret, &others].map(|secret| secret.as_str().unwrap());
+    assert!(is_signed_by(&other.requests()[0], others) && others != secret);
+    for (name, role) in [("rita", "reader"), ("eve", "client")] {
+        let said = Cortado::at(&cluster.profile(name, role), &["events", "secret", "calls"]).run();
+        assert!(said.code != Some(0) && !said.stdout.contains("whsec_"), "{role}");
+    }
+    assert!(!sql("SHOW CREATE VIEW calls").stdout.contains("whsec_"));
+
+    sql("ALTER MATERIALIZED VIEW calls RENAME TO renamed");
+    cluster.local("down").run().ok();
+    cluster.local("up").run().ok();
+    insert(2);
+    wait_for("a row after the restart", 60, || {
+        webhook.taken().into_iter().find(|(_, row)| row["id"] == "2")
+    });
+    assert_eq!(secret_of("renamed"), secret);
+    assert!(webhook.requests().iter().all(|request| is_signed_by(request, secret)));
 }
 
 #[test]

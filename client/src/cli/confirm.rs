@@ -16,10 +16,10 @@ pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
     !global.yes && !global.json && io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
-/// Asks if a command ends or deletes a stream with views, or gives up the last copy of some data.
+/// Asks if a command ends a stream with views, or gives up the last copy of some data.
 pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
     let id = match command {
-        Command::Cancel { job } | Command::Delete { job } if !job.writes_table() => *job,
+        Command::Cancel { job } if !job.writes_table() => *job,
         Command::Events(EventsCommand::Stop { stream, .. }) => {
             stream::find(cluster, &stream.stream).await?
         }
@@ -33,11 +33,7 @@ pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), 
         return Ok(());
     }
     let status = job::status(cluster, id, Duration::ZERO).await?;
-    let loss = match command {
-        Command::Delete { .. } => losses::of_deleting(&status.plan, &views),
-        _ => losses::of_ending(&status.plan, &views).filter(|_| status.state == JobState::Running),
-    };
-    ask(loss).await
+    ask(losses::of_ending(&status.plan, &views).filter(|_| status.state == JobState::Running)).await
 }
 
 /// Names a loss, if there is one, and fails unless the user accepts it.

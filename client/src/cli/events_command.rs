@@ -69,6 +69,12 @@ pub(super) async fn run(
             let report = status(&cluster, &stream.stream, over).await?;
             output.show(&report, |report| events_text::status(report, now_ms()))
         }
+        EventsCommand::Secret { output: name, stream } => {
+            let job = stream::find(&cluster, &stream.stream).await?;
+            let secret = stream::webhook_secret(&cluster, job, &name).await?;
+            let value = json!({ "stream": stream.stream, "output": name, "secret": secret });
+            output.show(&value, |_| secret.clone())
+        }
         EventsCommand::Reload { schemas, stream } => {
             let job = stream::find(&cluster, &stream.stream).await?;
             let files = match schemas {

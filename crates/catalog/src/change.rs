@@ -108,7 +108,7 @@ pub enum Conflict {
     Closed(JobId),
     /// Other parts have rows of the load, or may name them.
     #[error(
-        "the rows of the load {0} have been changed or merged; `cortado delete` of release 0.2 removes them"
+        "the rows of the load {0} have been changed or merged, so it can't be taken out of its table"
     )]
     Merged(JobId),
     /// Something else has the name of a new stream or view.

@@ -1,6 +1,6 @@
 //! The deliveries of a stream's rows to webhooks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::{OutputRow, Webhook, failed_row, key_of, key_of_view};
 
-/// Rows beyond which no more are read ahead.
+/// Waiting rows beyond which no more are read ahead.
 const AHEAD: usize = 128;
 /// Bytes beyond which no more rows are read ahead.
 const AHEAD_BYTES: usize = 4 << 20;
@@ -31,6 +31,8 @@ pub(super) struct Sending {
     pub(super) row: Row,
     pub(super) key: String,
     pub(super) failed: u32,
+    /// When its first attempt failed.
+    pub(super) failing_since: Option<Duration>,
     pub(super) due: Duration,
     /// The number of the current attempt, and when it began.
     pub(super) attempt: Option<(u64, Duration)>,
@@ -50,7 +52,7 @@ pub(super) struct Delivery {
     pub(super) version: u32,
     /// All rows before this position are delivered, or dead letters.
     pub(super) done: Cursor,
-    /// The rows that follow, up to `ahead`.
+    /// The rows that follow, up to `ahead`, without most of the finished ones.
     pub(super) rows: VecDeque<Sending>,
     pub(super) ahead: Cursor,
     /// The pieces of a long row that were read.
@@ -117,6 +119,7 @@ impl Delivery {
             row,
             key,
             failed: 0,
+            failing_since: None,
             due,
             attempt: None,
             is_over,
@@ -126,8 +129,9 @@ impl Delivery {
 
     /// Whether more rows may be read.
     pub(super) fn has_room(&self) -> bool {
-        let bytes = self.rows.iter().map(|sending| sending.row.json.len());
-        self.rows.len() < AHEAD && bytes.sum::<usize>() < AHEAD_BYTES
+        let waiting = || self.rows.iter().filter(|sending| !sending.is_over);
+        let bytes = waiting().map(|sending| sending.row.json.len());
+        waiting().nth(AHEAD - 1).is_none() && bytes.sum::<usize>() < AHEAD_BYTES
     }
 
     /// The output batches that were not read yet.
@@ -163,6 +167,23 @@ impl Delivery {
         if self.rows.is_empty() && self.pieces.is_whole() {
             self.done.join(&self.ahead);
         }
+        self.forget_finished();
+    }
+
+    /// A row may fail for days while later ones are taken. Of these, only the last position on each edge matters, so
+    /// they take no room.
+    fn forget_finished(&mut self) {
+        let mut later_edges = BTreeSet::new();
+        for at in (0..self.rows.len()).rev() {
+            let sending = &mut self.rows[at];
+            if !sending.is_over {
+                later_edges.clear();
+            } else if !sending.is_repeat && later_edges.insert(sending.row.edge) {
+                sending.row.json = String::new();
+            } else {
+                self.rows.remove(at);
+            }
+        }
     }
 }
 
@@ -194,5 +215,30 @@ impl Deliveries {
             error: delivery.error.as_ref().map(Hindrance::to_string),
         };
         self.all.iter().map(status).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_that_fails_keeps_the_position_and_leaves_room_for_any_number_of_later_rows() {
+        let webhook = Arc::new(Webhook::of_view("v", "webhook = 'http://h'").unwrap());
+        let mut delivery = Delivery::new(1, webhook, Some(ViewId(1)), Cursor::default());
+        let edge = Edge::output("a".parse().unwrap(), 1);
+        let json = r#"{"key":"k","cut":"c","revision":1}"#;
+        let row = |batch| Row { edge, batch, row: 0, json: json.to_owned() };
+        delivery.push(row(0), false);
+        for batch in 1..=1_000 {
+            assert!(delivery.has_room());
+            delivery.push(row(batch), false);
+            delivery.rows.back_mut().unwrap().is_over = true;
+            delivery.advance();
+        }
+        assert_eq!((delivery.rows.len(), delivery.done.of(edge)), (2, (0, 0)));
+        delivery.rows[0].is_over = true;
+        delivery.advance();
+        assert_eq!(delivery.done.of(edge), (1_000, 1));
     }
 }

@@ -1,21 +1,24 @@
 //! Webhooks: sends the rows of outputs in the order in which they were published, a few at a time. The
 //! positions are written down in output batches, so another coordinator continues from there. Each row is
-//! delivered at least once, or becomes a dead letter.
+//! delivered at least once, or becomes a dead letter. A row that fails does not hold up the later ones.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Outbox, Purpose, RowsWanted, StreamOutput, StreamTask};
+use cortado_core::coordinator::{
+    Facts, Outbox, Purpose, RowsWanted, StreamLog, StreamOutput, StreamTask,
+};
 use cortado_core::task::{Task, TaskOutput};
 use cortado_core::{Effect, NotTaken, Target};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Place, Row, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
-use cortado_stream::OutputBatch;
+use cortado_stream::{OutputBatch, Webhook};
 
 use super::deliveries::{Deliveries, Delivery, Hindrance, Sending};
-use super::stream::Stream;
+use super::stream::{Step, Stream};
 use super::{Streams, reading, requests};
 
 /// Rows that are sent to a webhook at the same time.
@@ -34,6 +37,34 @@ const HALTED_PAUSE: Duration = Duration::from_secs(1);
 const HALTED_ATTEMPTS: u32 = 4;
 
 impl Stream {
+    fn webhooks<'s>(&'s self, log: &'s StreamLog) -> impl Iterator<Item = &'s Webhook> {
+        let of_views = log.views.current().filter_map(|view| view.webhook.as_ref());
+        self.plan.webhooks().iter().chain(of_views)
+    }
+
+    /// The entry with a seed, if a webhook waits for one.
+    pub(super) fn missing_seed(&self, facts: &Facts, job: JobId) -> Option<JobEntry> {
+        let log = facts.jobs[job].stream();
+        (log.seeds.is_empty() && self.webhooks(log).any(Webhook::needs_seed))
+            .then(|| JobEntry::WebhookSeed(Webhook::seed(&facts.config.streams.entropy, job)))
+    }
+
+    /// The secret of an output's webhook, once it is durable. One that a user has named is not returned.
+    pub(super) fn secret_of(&self, log: &StreamLog, output: &str) -> Result<String, ClientError> {
+        let Some(webhook) = self.webhooks(log).find(|webhook| webhook.output == output) else {
+            let message = format!("no webhook of the stream gets rows of '{output}'");
+            return Err(ClientError::not_found(message));
+        };
+        if !webhook.needs_seed() {
+            return Err(ClientError::bad_input(format!(
+                "the webhook of '{output}' is signed with the 'secret' of its options, which is not shown again"
+            )));
+        }
+        let seed = log.seeds.first().filter(|_| !matches!(self.step, Step::Record { .. }));
+        seed.map(|seed| webhook.secret_of(seed))
+            .ok_or_else(|| ClientError::unavailable("the webhook's secret is being stored"))
+    }
+
     /// Begins and ends deliveries, so that each webhook of the plan and of the views has one.
     fn follow_webhooks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let views = &facts.jobs[job].stream().views;
@@ -108,8 +139,10 @@ impl Stream {
                 letters.extend(open.into_iter().map(|at| delivery.give_up(at)));
             }
             delivery.advance();
-            let target = Target { webhook: Arc::clone(&delivery.webhook), is_admins };
-            if !is_paused {
+            let seeds = Vec::from_iter(facts.jobs[job].stream().seeds.iter().copied());
+            let is_signed = !(seeds.is_empty() && delivery.webhook.needs_seed());
+            let target = Target { webhook: Arc::clone(&delivery.webhook), seeds, is_admins };
+            if !is_paused && is_signed {
                 send_due(facts.now, out, (job, &target), names_stream, delivery);
             }
             if !delivery.is_reading && delivery.has_room() && letters.len() < LETTERS {
@@ -246,9 +279,10 @@ impl Streams {
                 continue;
             };
             sending.failed += 1;
-            sending.due =
-                facts.now + with_jitter(delivery.webhook.pause_ms(sending.failed), ticket);
-            let is_last = sending.failed >= delivery.webhook.attempts;
+            sending.due = facts.now + pause_after(&delivery.webhook, sending.failed, ticket);
+            let failing_for =
+                facts.now.saturating_sub(*sending.failing_since.get_or_insert(facts.now));
+            let is_last = delivery.webhook.gives_up(sending.failed, failing_for);
             let is_gone = is_gone || is_halted && sending.failed >= HALTED_ATTEMPTS;
             let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
             delivery.paused_until = delivery.paused_until.max(paused_until);
@@ -271,23 +305,30 @@ fn send_due(
     names_stream: bool,
     delivery: &mut Delivery,
 ) {
-    let open =
-        delivery.rows.iter_mut().filter(|sending| !sending.is_over && now >= delivery.paused_until);
-    for sending in open.take(AT_ONCE) {
+    if now < delivery.paused_until {
+        return;
+    }
+    let mut free = AT_ONCE;
+    for sending in delivery.rows.iter_mut().filter(|sending| !sending.is_over) {
         sending.attempt.take_if(|(_, since)| now >= *since + PATIENCE);
-        if sending.attempt.is_none() && now >= sending.due {
-            let (ticket, target) = (out.fresh_id(), target.clone());
-            sending.attempt = Some((ticket, now));
-            let key =
-                if names_stream { format!("{job}/{}", sending.key) } else { sending.key.clone() };
-            let body = sending.row.json.clone();
-            out.effect(Effect::Deliver { ticket, job, target, key, body });
-        }
+        free = free.saturating_sub(usize::from(sending.attempt.is_some()));
+    }
+    let is_due = |sending: &&mut Sending| {
+        !sending.is_over && sending.attempt.is_none() && now >= sending.due
+    };
+    for sending in delivery.rows.iter_mut().filter(is_due).take(free) {
+        let (ticket, target) = (out.fresh_id(), target.clone());
+        sending.attempt = Some((ticket, now));
+        let key = if names_stream { format!("{job}/{}", sending.key) } else { sending.key.clone() };
+        let body = sending.row.json.clone();
+        out.effect(Effect::Deliver { ticket, job, target, key, body });
     }
 }
 
-/// A pause that is up to a quarter longer, so that rows that failed together do not return together.
-fn with_jitter(pause_ms: i64, ticket: u64) -> Duration {
-    let pause_ms = pause_ms.unsigned_abs();
-    Duration::from_millis(pause_ms + content_hash(&ticket.to_le_bytes()) % (pause_ms / 4 + 1))
+/// The pause after so many failed attempts. It is up to a quarter longer, though never beyond the longest one, so that
+/// rows that failed together do not return together.
+fn pause_after(webhook: &Webhook, failed: u32, ticket: u64) -> Duration {
+    let pause_ms = webhook.pause_ms(failed).unsigned_abs();
+    let jitter_ms = content_hash(&ticket.to_le_bytes()) % (pause_ms / 4 + 1);
+    Duration::from_millis((pause_ms + jitter_ms).min(webhook.longest_ms().unsigned_abs()))
 }

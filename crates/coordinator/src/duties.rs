@@ -51,6 +51,9 @@ impl Stream {
             && self.is_settled_here(facts, job)
             && !self.may_miss_retirement(facts)
             && !self.comparison.lacks_witnesses(facts);
+        if may_write && let Some(seed) = self.missing_seed(facts, job) {
+            return self.record(job, &seed);
+        }
         // Other duties get at least every second step.
         self.has_jumped_turn =
             may_write && !self.has_jumped_turn && self.end_ready_fold(facts, out, job);

@@ -103,6 +103,10 @@ impl Streams {
                     }
                 }
             }
+            StreamRequest::WebhookSecret(output) => {
+                let secret = self.running(log, job)?.secret_of(log.stream(), &output)?;
+                Answer::Now(Box::new(ClientResponse::Chunk), secret.into())
+            }
             StreamRequest::Rename(name) => record(changes::rename(facts, log, name)?),
             // The floors have to be those of the checkpoint by which this coordinator lists publishers.
             StreamRequest::Parts => {

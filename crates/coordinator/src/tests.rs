@@ -283,7 +283,8 @@ fn rows_that_are_missing_here_are_fetched_and_delivered_before_a_stream_ends() {
     let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[windows]]\noutput = 'w'\n\
                 every = '1s'\ngroup_by = ['g']\n[[webhooks]]\noutput = 'w'\nwebhook = 'http://h'\n";
     let last = Brief { last: true, ..brief(0, i64::MAX) };
-    let mut bench = Bench::of(plan, vec![JobEntry::Stop], vec![last]);
+    let seed = JobEntry::WebhookSeed(cortado_protocol::stream::WebhookSeed([7; 32]));
+    let mut bench = Bench::of(plan, vec![JobEntry::Stop, seed], vec![last]);
     let (job, edge) = (bench.job, Edge::output("c".parse().unwrap(), 9));
     // This node wrote it to others, and had no room for it.
     let stream = bench.streams.all.get_mut(&job).unwrap();

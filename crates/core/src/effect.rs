@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::{BatchReply, ClientResponse};
+use cortado_protocol::stream::WebhookSeed;
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::Webhook;
 
@@ -109,6 +110,8 @@ pub enum Effect {
 pub struct Target {
     /// The webhook.
     pub webhook: Arc<Webhook>,
+    /// The seeds of its stream.
+    pub seeds: Vec<WebhookSeed>,
     /// Whether an admin has started the stream.
     pub is_admins: bool,
 }

@@ -212,10 +212,11 @@ pub(crate) async fn cancel(
     security(("token" = [])),
     responses(
         (status = 204, description = "it is gone"),
-        (status = 400, body = Problem, description = "no UUID, or the job has not ended"),
+        (status = 400, body = Problem, description = "no UUID"),
         (status = 401, body = Problem, description = "no token"),
         (status = 403, body = Problem, description = "the job belongs to another client"),
         (status = 404, body = Problem, description = "there is no such job"),
+        (status = 409, body = Problem, description = "the job has not ended, is a stream, or has stored rows"),
         (status = 503, body = Problem, description = "too few members agree now"),
     )
 )]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::Heritage;
 use crate::crash::Crash;
-use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader, Verdict};
+use crate::stream::{Publisher, SchemaFile, Seal, StreamHeader, Verdict, WebhookSeed};
 use crate::view::{Acknowledgement, Succession, ViewId, ViewSpec};
 use crate::{Coverage, Edge, JobId, NodeId, Rules};
 
@@ -192,7 +192,7 @@ pub fn trace_id(job: JobId, table: u16, number: u64) -> u64 {
 pub enum JobEntry {
     /// The specification of a stream, or of a job with [`Rules::V1`].
     Spec(JobSpec),
-    /// The user has cancelled the job. If a manifest exists too, the manifest wins.
+    /// The user has cancelled the job, or drops the stream. If a manifest exists too, the manifest wins.
     Cancel,
     /// The job has ended; the manifest says how.
     Manifest(Manifest),
@@ -246,7 +246,7 @@ pub enum JobEntry {
     View(ViewId, ViewSpec),
     /// The view is dropped.
     DropView(ViewId),
-    /// The user has cancelled a stream with views. It ends as after [`JobEntry::Stop`], but waits neither for its
+    /// The user has cancelled a stream. It ends as after [`JobEntry::Stop`], but waits neither for its
     /// publishers nor for a webhook that fails.
     Halt,
     /// A view that is to replace another one. Until then it has no name, and publishes nothing.
@@ -281,6 +281,9 @@ pub enum JobEntry {
     Acknowledged(Acknowledgement),
     /// Members had different contents under these numbers of a stream.
     Verdicts(Vec<Verdict>),
+    /// The webhooks that name no secret are signed with keys from this seed. Coordinators that know nothing of each
+    /// other write one each, and all of them sign.
+    WebhookSeed(WebhookSeed),
 }
 
 impl JobEntry {
@@ -296,6 +299,8 @@ impl JobEntry {
     const SCHEMAS: u64 = 1 << 16;
     /// First number of the changes of options and names, which are numbered by their versions.
     const VERSIONS: u64 = 1 << 33;
+    /// First number of the seeds, which are numbered by a hash of 39 bits.
+    const SEEDS: u64 = 1 << 39;
     /// First number of the ends of successions, which are numbered like views.
     const SUCCESSIONS: u64 = 1 << 40;
     /// First number of the publishers, which are numbered by a hash of 40 bits.
@@ -396,6 +401,7 @@ impl JobEntry {
             Self::Claim(hash) => Self::CLAIMS + (hash & ((1 << 40) - 1)),
             Self::Acknowledged(gaps) => Self::ACKNOWLEDGEMENTS + number_by_hash(gaps),
             Self::Verdicts(verdicts) => Self::VERDICTS + number_by_hash(verdicts),
+            Self::WebhookSeed(seed) => Self::SEEDS + (number_by_hash(seed) >> 1),
             Self::Pardon(crashes) => Self::PARDONS + number_by_hash(crashes),
         }
     }

@@ -16,6 +16,7 @@ mod digest;
 mod late;
 mod place;
 mod rows;
+mod seed;
 mod stall;
 mod vacuum;
 
@@ -24,6 +25,7 @@ pub use digest::Digest;
 pub use late::{Lateness, RetirementHold};
 pub use place::Place;
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
+pub use seed::WebhookSeed;
 pub use stall::{Stall, StallCause, Wait};
 pub use vacuum::{LetterFilter, Vacuum, Vacuumed};
 
@@ -230,6 +232,9 @@ pub enum StreamRequest {
     /// places can't continue it.
     #[doc(hidden)]
     OpenBulk(Publisher),
+    /// Asks for the secret that signs the requests to this output's webhook, if that names none. Answered by
+    /// [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with the secret as tail.
+    WebhookSecret(String),
 }
 
 impl StreamRequest {

@@ -41,7 +41,7 @@ pub struct ViewSpec {
     pub name: String,
     /// Its query with everything that the query names, as the engine encodes it.
     pub definition: Bytes,
-    /// How long its windows are kept. `None`, or less than the stream's retention, stands for that retention.
+    /// How long its windows are kept. `None` is for ever, and less than the stream's retention stands for that retention.
     pub retention_ms: Option<i64>,
     /// The least time between two publications of its changed rows.
     pub refresh_ms: u64,

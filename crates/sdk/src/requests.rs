@@ -242,16 +242,24 @@ pub async fn jobs<Row: JobRow>(cluster: &dyn Requests) -> Result<Listing<Row>, E
     }
 }
 
-/// Deletes a job, and cancels it first unless it `has_ended`. A job that is gone already is no error.
-pub async fn delete(cluster: &dyn Requests, job: JobId, has_ended: bool) -> Result<(), Error> {
-    let cancel = (!has_ended).then_some(ClientRequest::Cancel(job));
-    for request in cancel.into_iter().chain([ClientRequest::Delete(job)]) {
-        match cluster.ask(request).await {
-            Ok(_) | Err(Error::NotFound(_)) => {}
+/// Deletes a job that has ended. A job that is gone already is no error.
+pub async fn delete(cluster: &dyn Requests, job: JobId) -> Result<(), Error> {
+    match cluster.ask(ClientRequest::Delete(job)).await {
+        Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Deletes a stream with its events and its views. A stream that is gone already is no error.
+pub async fn drop_stream(cluster: &dyn Requests, job: JobId) -> Result<(), Error> {
+    loop {
+        match cluster.ask(ClientRequest::DropStream(job)).await {
+            // It ran, and is cut off now.
+            Ok((ClientResponse::Status(_), _)) => {}
+            Ok(_) | Err(Error::NotFound(_)) => return Ok(()),
             Err(error) => return Err(error),
         }
     }
-    Ok(())
 }
 
 #[cfg(test)]

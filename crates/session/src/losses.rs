@@ -30,8 +30,7 @@ pub fn of_ending(stream: &str, views: &[String]) -> Option<String> {
 }
 
 /// What the deletion of a stream means for its views, if it has any.
-#[must_use]
-pub fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
+fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
     (!views.is_empty()).then(|| {
         format!(
             "This deletes the stream '{stream}', its events, and all rows of its views ({}).",

@@ -297,8 +297,7 @@ impl Run<'_> {
         let rows =
             Box::pin(self.with(StatementContext { is_aside: true, ..self.cx }).query(work)).await?;
         if let Some(job) = rows.job.filter(|job| !job.keeps_nothing())
-            && let Err(error) =
-                cortado_sdk::requests::delete(&*self.txn.remote()?.port, job, true).await
+            && let Err(error) = cortado_sdk::requests::delete(&*self.txn.remote()?.port, job).await
         {
             self.cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
         }

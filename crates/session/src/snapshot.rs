@@ -57,7 +57,7 @@ pub(crate) struct Member {
     pub(crate) query: Option<NamedQuery>,
     /// What its rows lacked.
     pub(crate) warnings: Vec<String>,
-    /// Why its rows could not be computed.
+    /// Why its rows could not be computed, in a snapshot of release 0.3.0 or earlier.
     pub(crate) failure: Option<Diagnostic>,
     /// Of a stream or its view: it changes when the stream deletes or retires anything.
     pub(crate) removals: u64,

@@ -24,6 +24,8 @@ pub use gate::Gate;
 
 /// Time for an answer.
 const ANSWER: Duration = Duration::from_secs(10);
+/// The same for a webhook, which may work before it answers. Standard Webhooks recommends 15 to 30 s.
+const WEBHOOK_ANSWER: Duration = Duration::from_secs(30);
 /// Most bytes of an answer that are read, so that its connection can be used again.
 const ANSWER_BYTES: usize = 64 << 10;
 
@@ -88,8 +90,8 @@ pub enum PostError {
     #[error("{}", words(.0))]
     Connection(hyper_util::client::legacy::Error),
     /// The server may have the body.
-    #[error("no answer within {ANSWER:?}")]
-    Timeout,
+    #[error("no answer within {0:?}")]
+    Timeout(Duration),
 }
 
 /// The connections to servers.
@@ -117,7 +119,7 @@ impl Post {
         body: Bytes,
     ) -> Result<(), NotTaken> {
         let Answer { status, pause, .. } = self
-            .exchange(url, headers, body)
+            .exchange_within(WEBHOOK_ANSWER, url, headers, body)
             .await
             .map_err(|error| NotTaken { why: error.to_string(), ..NotTaken::default() })?;
         if status.is_success() {
@@ -137,11 +139,21 @@ impl Post {
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<Answer, PostError> {
+        self.exchange_within(ANSWER, url, headers, body).await
+    }
+
+    async fn exchange_within(
+        &self,
+        limit: Duration,
+        url: &str,
+        headers: &[(String, String)],
+        body: Bytes,
+    ) -> Result<Answer, PostError> {
         let new = async || Connections::new(self.authorities.roots().await?, self.gate.clone());
         let connections = self.connections.get_or_try_init(new).await;
         let connections = connections.map_err(PostError::Setup)?;
-        let sent = tokio::time::timeout(ANSWER, connections.send(url, headers, body)).await;
-        sent.unwrap_or(Err(PostError::Timeout))
+        let sent = tokio::time::timeout(limit, connections.send(url, headers, body)).await;
+        sent.unwrap_or(Err(PostError::Timeout(limit)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use cortado_core::{NotTaken, Target};
 use cortado_protocol::JobId;
-use cortado_stream::{Destinations, Webhook};
+use cortado_stream::Destinations;
 use data_encoding::{BASE64, HEXLOWER};
 use ring::{digest, hmac};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -45,9 +45,8 @@ impl Webhooks {
         let post = if target.is_admins { &self.of_admins } else { &self.of_clients };
         let (post, done) = (post.clone(), self.done.clone());
         tokio::spawn(async move {
-            let webhook = &target.webhook;
-            let headers = headers(webhook, key, unix_ms() / 1000, &body);
-            let result = post.json(&webhook.url, &headers, body.into()).await;
+            let headers = headers(&target, key, unix_ms() / 1000, &body);
+            let result = post.json(&target.webhook.url, &headers, body.into()).await;
             // The node may be stopping.
             let _ = done.send(Delivered { ticket, job, result });
         });
@@ -55,14 +54,14 @@ impl Webhooks {
 }
 
 /// The headers of an attempt to send the row with this key.
-fn headers(webhook: &Webhook, key: String, now_s: u64, body: &str) -> Vec<(String, String)> {
+fn headers(target: &Target, key: String, now_s: u64, body: &str) -> Vec<(String, String)> {
     // A key may contain dots, which separate the parts of what is signed.
     let hash = digest::digest(&digest::SHA256, key.as_bytes());
     let id = format!("msg_{}", HEXLOWER.encode(&hash.as_ref()[..16]));
-    let mut headers = webhook.headers().to_vec();
-    if let Some(secret) = webhook.key() {
-        headers.push(("webhook-signature".into(), signature(secret, &id, now_s, body)));
-    }
+    let mut headers = target.webhook.headers().to_vec();
+    let keys = target.webhook.keys(&target.seeds);
+    let signatures = Vec::from_iter(keys.iter().map(|secret| signature(secret, &id, now_s, body)));
+    headers.push(("webhook-signature".into(), signatures.join(" ")));
     headers.push(("webhook-id".into(), id));
     headers.push(("webhook-timestamp".into(), now_s.to_string()));
     headers.push(("idempotency-key".into(), key));

@@ -79,10 +79,12 @@ fn clear(cluster: &Cluster) {
                 session.run(&format!("DROP {kind} \"{name}\" {cascade}")).await?;
             }
         }
-        for ListedJob { job, .. } in cortado::job::list(&connection).await? {
-            let delete =
-                if job.is_writer() { ClientRequest::Discard } else { ClientRequest::Delete };
-            for request in [ClientRequest::Cancel(job), delete(job)] {
+        for ListedJob { job, is_stream, .. } in cortado::job::list(&connection).await? {
+            let requests = match is_stream {
+                true => [ClientRequest::DropStream(job), ClientRequest::DropStream(job)],
+                false => [ClientRequest::Cancel(job), ClientRequest::Delete(job)],
+            };
+            for request in requests {
                 match connection.request(&request).await {
                     // The nodes delete the loads of dropped tables, too.
                     Ok(_) | Err(cortado::Error::NotFound(_)) => {}

@@ -191,15 +191,16 @@ fn an_idle_stream_outlives_the_time_to_live_and_its_coordinator() {
     cluster.publish_lines("p", &[event(0, 0, "one", "call")]);
     let coordinator = cluster.coordinator(&job);
     cluster.kill_together(&[&coordinator]);
-    let other = ["events", "start", "--stream", "other"];
-    let other = cluster.json(&other)["job"].as_str().unwrap().to_owned();
-    cluster.cortado(&["events", "stop", "--stream", "other"]).run().ok();
+    let file = cluster.path("one.csv");
+    std::fs::write(&file, "n\n1\n").unwrap();
+    let query = format!("FROM '{}'", file.display());
+    let other = cluster.cortado(&["sql", &query, "--detach"]).run().ok().stdout.trim().to_owned();
     cluster.start(&coordinator);
     let has_expired = || {
         let jobs = cluster.json(&["jobs"]).to_string();
         (!jobs.contains(&other)).then_some(jobs)
     };
-    assert!(wait_for("the stream that has ended to expire", 90, has_expired).contains(&job));
+    assert!(wait_for("the job that has ended to expire", 90, has_expired).contains(&job));
     assert_eq!(stop(&cluster)["counted"], 1);
 }
 

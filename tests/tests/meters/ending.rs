@@ -1,4 +1,4 @@
-//! Commands that end or delete a stream with views.
+//! Commands that end or drop a stream.
 
 use std::io::Write;
 use std::net::TcpListener;
@@ -38,7 +38,9 @@ fn cancel_keeps_the_views_and_waits_for_no_publisher_or_failing_webhook() {
     assert_eq!(meter.try_post(&[prompt(3, "11-05T10:02", "acme", 1)]).status, 409);
     assert_eq!(total(), json!([[12]]));
     meter.events(&["check"]);
-    meter.cluster.cortado(&["delete", &job]).run().ok();
+    meter.cluster.cortado(&["delete", &job]).run().exits(2, &["DROP STREAM \"usage\""]);
+    assert_eq!(total(), json!([[12]]));
+    meter.csv("DROP STREAM usage CASCADE");
     assert_eq!(meter.rows("SHOW VIEWS"), json!([]));
 }
 
@@ -58,7 +60,7 @@ fn cancel_delivers_the_final_rows_to_a_webhook_that_has_failed_before(cluster: C
 }
 
 #[test]
-fn a_cancelled_stream_whose_publisher_has_died_can_be_read_and_deleted() {
+fn a_cancelled_stream_whose_publisher_has_died_can_be_read_and_dropped() {
     let meter = Meter::up(1, &[&usage("idle = '1h'"), TOTALS]);
     let publish = ["events", "publish", "--stream", "usage", "--from", "-"];
     let (publisher, mut pipe) = meter.cluster.cortado(&publish).piped();
@@ -70,13 +72,15 @@ fn a_cancelled_stream_whose_publisher_has_died_can_be_read_and_deleted() {
     let job = meter.job();
     assert_eq!(meter.send("POST", &format!("jobs/{job}/cancel"), "").json()["state"], "done");
     assert!(has_total());
-    meter.cluster.cortado(&["delete", &job]).run().ok();
+    assert_eq!(meter.send("DELETE", &format!("jobs/{job}"), "").status, 409);
+    assert!(has_total());
+    meter.csv(&format!("DROP STREAM \"{job}\" CASCADE"));
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
 
 #[test]
-fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
-    // This webhook never answers. The stream waits for four attempts of 10 s, and a cancellation for 8 s.
+fn a_cancelled_stream_that_has_not_ended_can_be_read_and_dropped() {
+    // This webhook never answers. The stream waits for four attempts of 30 s, and a cancellation for 8 s.
     let webhook = TcpListener::bind("127.0.0.1:0").unwrap();
     let options = format!("WITH (webhook = 'http://{}/rows') AS\n", webhook.local_addr().unwrap());
     let meter = Meter::up(1, &[&usage("idle = '1h'"), &TOTALS.replace("AS\n", &options)]);
@@ -87,7 +91,7 @@ fn a_cancelled_stream_that_has_not_ended_can_be_read_and_deleted() {
     assert_eq!(meter.rows("SELECT tokens FROM totals"), json!([[7]]));
     assert_eq!(meter.cluster.status(&job)["state"], "running");
     // It does not wait for the end of the stream.
-    meter.cluster.cortado(&["delete", &job]).within(20).run().ok();
+    meter.sql("DROP STREAM usage CASCADE").within(20).run().ok();
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
 }
 
@@ -127,7 +131,7 @@ fn a_person_at_a_terminal_is_asked_before_views_are_lost(cluster: Cluster) {
     assert_eq!(meter.events(&["status", "--json"]).json()["stopping"], false);
 
     run(&format!("cancel {job}"), "y\n").unwrap().ok();
-    declines(&format!("delete {job}"), "all rows of its views (hourly)");
     assert_eq!(meter.rows("SELECT sum(tokens) FROM hourly"), json!([[12]]));
-    run(&format!("delete {job} --yes"), "").unwrap().ok();
+    run(&format!("delete {job} --yes"), "").unwrap().exits(2, &[]);
+    run("sql 'DROP STREAM usage CASCADE' --yes", "").unwrap().ok();
 }

@@ -1,7 +1,7 @@
 //! What a stream keeps, and what its views keep.
 
 use serde_json::json;
-use tests::cluster::{Cluster, wait_for};
+use tests::cluster::{Cluster, short_windows, wait_for};
 
 use super::meter::{HOURLY, Meter, prompt, usage};
 
@@ -10,6 +10,7 @@ tests::share_cluster!(
     1,
     [
         a_view_outlives_the_events_and_answers_say_what_they_lack,
+        a_view_that_names_no_retention_keeps_its_windows,
         a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised,
         a_shorter_retention_of_the_stream_drops_no_history_in_silence
     ]
@@ -80,19 +81,52 @@ fn a_stream_beyond_its_quota_refuses_events_until_the_quota_is_raised(cluster: C
 }
 
 #[test]
-fn an_ended_stream_with_views_stays_until_it_is_dropped() {
+fn a_stream_that_was_stopped_or_cancelled_keeps_its_events_until_it_is_dropped() {
     let stream = usage("retention = '90d'");
     let cluster = Cluster::up_with(3, "job_ttl_seconds = 2");
-    let meter = Meter::on(cluster, &[&stream, HOURLY, &stream.replace("usage", "viewless")]);
+    let meter = Meter::on(cluster, &[&stream, HOURLY]);
     meter.post(&[prompt(1, "11-05T10:00", "acme", 7)]);
+    for name in ["stopped", "cancelled"] {
+        meter.csv(&stream.replace("usage", name));
+        meter.csv(&format!("INSERT INTO {name} SELECT * FROM usage"));
+    }
+    let cluster = &meter.cluster;
+    let of_plan = cluster.start_stream(&short_windows());
+    cluster.publish_plain("first", 0, 2);
     meter.events(&["stop", "--wait"]);
-    meter.cluster.cortado(&["events", "stop", "--wait", "--stream", "viewless"]).run().ok();
-    wait_for("the stream that ended later to expire", 40, || {
-        (!meter.rows("SHOW STREAMS").to_string().contains("viewless")).then_some(())
+    cluster.cortado(&["events", "stop", "--wait", "--stream", "stopped"]).run().ok();
+    let cancelled = cluster.json(&["events", "status", "--stream", "cancelled"])["job"].take();
+    for job in [cancelled.as_str().unwrap(), &of_plan] {
+        assert_eq!(cluster.json(&["cancel", job])["state"], "done");
+        cluster.cortado(&["delete", job]).run().exits(2, &["DROP STREAM"]);
+    }
+    let windows = cluster.rows("analytics.window");
+    assert!(!windows.is_empty());
+
+    meter.write("one.csv", "n\n1\n");
+    let later = meter.sql("FROM 'one.csv'").args(&["--detach"]).run().ok().stdout;
+    wait_for("a job that has ended later to expire", 60, || {
+        let status = cluster.cortado(&["status", later.trim()]).run();
+        (status.code == Some(3)).then_some(())
     });
-    assert_eq!(meter.rows("SELECT tokens FROM hourly"), json!([[7]]));
-    meter.csv("DROP STREAM usage CASCADE");
+    for from in ["hourly", "usage", "stopped", "cancelled"] {
+        assert_eq!(meter.rows(&format!("SELECT tokens FROM {from}")), json!([[7]]), "{from}");
+    }
+    assert_eq!(cluster.rows("analytics.window"), windows);
+    meter.csv(
+        "DROP STREAM usage CASCADE; DROP STREAM stopped; DROP STREAM cancelled; DROP STREAM events",
+    );
     assert_eq!(meter.rows("SHOW STREAMS"), json!([]));
+}
+
+fn a_view_that_names_no_retention_keeps_its_windows(cluster: Cluster) {
+    let plain = HOURLY.replace("WITH (retention = '400d')", "");
+    let meter = Meter::on(cluster, &[&usage("retention = '2d', horizon = '1h'"), &plain]);
+    meter.post(&[prompt(1, "01-01T10:00", "acme", 1_200)]);
+    meter.post(&[prompt(2, "12-30T10:00", "acme", 5)]);
+    meter.await_retirement(1);
+    let answer = meter.ask("SELECT sum(tokens) FROM hourly").json();
+    assert_eq!([&answer["rows"], &answer["warnings"]], [&json!([[1_205]]), &json!([])]);
 }
 
 fn a_shorter_retention_of_the_stream_drops_no_history_in_silence(cluster: Cluster) {
@@ -100,15 +134,12 @@ fn a_shorter_retention_of_the_stream_drops_no_history_in_silence(cluster: Cluste
     let plain = HOURLY.replace("WITH (retention = '400d')", "");
     let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), &plain, &own("30d")]);
     meter.post(&[prompt(1, "01-01T10:00", "acme", 1), prompt(2, "10-25T10:00", "acme", 10)]);
-    meter.sql("ALTER STREAM usage SET (retention = '20d')").run().exits(
-        0,
-        &["'hourly' keeps the retention 'forever'", "'own' has the retention '30d', so it drops"],
-    );
-    meter.csv(&plain.replace("hourly", "later"));
     meter
-        .sql("ALTER STREAM usage SET (retention = '2d')")
+        .sql("ALTER STREAM usage SET (retention = '20d')")
         .run()
-        .exits(0, &["'later' keeps the retention '20d'"]);
+        .exits(0, &["'own' has the retention '30d', so it drops"]);
+    meter.csv(&plain.replace("hourly", "later"));
+    meter.csv("ALTER STREAM usage SET (retention = '2d')");
     meter.post(&[prompt(3, "11-01T10:00", "acme", 100)]);
     meter.await_retirement(1);
     for (view, tokens) in [("hourly", 111), ("own", 110), ("later", 110)] {
@@ -118,5 +149,4 @@ fn a_shorter_retention_of_the_stream_drops_no_history_in_silence(cluster: Cluste
             "{view}"
         );
     }
-    assert!(meter.csv("SHOW CREATE VIEW hourly")[0].contains("retention = 'forever'"));
 }

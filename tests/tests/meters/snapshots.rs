@@ -11,7 +11,7 @@ tests::share_cluster!(
     [
         vacuum_names_the_snapshots_with_deleted_rows,
         a_snapshot_has_what_its_owner_sees_and_mistakes_are_named,
-        a_snapshot_keeps_warnings_and_needs_no_other_snapshot_and_no_failing_view
+        a_snapshot_keeps_warnings_needs_no_other_snapshot_and_lacks_no_view
     ]
 );
 
@@ -158,20 +158,23 @@ fn a_snapshot_has_what_its_owner_sees_and_mistakes_are_named(cluster: Cluster) {
     }
 }
 
-fn a_snapshot_keeps_warnings_and_needs_no_other_snapshot_and_no_failing_view(cluster: Cluster) {
+fn a_snapshot_keeps_warnings_needs_no_other_snapshot_and_lacks_no_view(cluster: Cluster) {
     let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), "CREATE TABLE p AS SELECT 'acme' AS subject, 6 AS rate;
         CREATE MATERIALIZED VIEW joined AS SELECT sum(rate) AS n FROM usage JOIN p USING (subject);
         CREATE MATERIALIZED VIEW ratio AS SELECT 10 / sum(tokens) AS n FROM usage;
         CREATE VIEW near AS SELECT rate FROM p; CREATE SNAPSHOT last; CREATE VIEW old AS FROM near AT (SNAPSHOT => 'last')"]);
     meter.post(&[prompt(1, "10-31T10:00", "acme", 0)]);
     meter.csv("ALTER STREAM usage ADD COLUMN x bigint AS (subject); UPDATE p SET rate = 99");
-    meter.sql("CREATE SNAPSHOT s").run().exits(0, &["lacks the view 'ratio'"]);
+    meter.sql("CREATE SNAPSHOT s").run().exits(2, &["the view 'ratio'", "division by zero"]);
+    assert_eq!(meter.csv("SHOW SNAPSHOTS").len(), 1);
+    meter.csv("CREATE OR REPLACE MATERIALIZED VIEW ratio AS SELECT 10 / nullif(sum(tokens), 0) AS n FROM usage");
+    meter.csv("CREATE SNAPSHOT s");
+    assert_eq!(meter.csv("SELECT count(*), count(n) FROM ratio AT (SNAPSHOT => 's')"), ["1,0"]);
     meter.csv("DROP VIEW old; DROP SNAPSHOT last; CREATE SNAPSHOT last");
     assert_eq!(meter.csv("FROM old AT (SNAPSHOT => 's')"), ["6"]);
     for (name, code, told) in [
         ("usage", 0, "'usage', and reads 1 stored value as null"),
         ("joined", 0, "joins the table 'p' as it was"),
-        ("ratio", 1, "22012"),
     ] {
         meter.sql(&format!("FROM {name} AT (SNAPSHOT => 's')")).run().exits(code, &[told]);
     }

@@ -88,6 +88,16 @@ Examples:
         #[command(flatten)]
         stream: StreamArgument,
     },
+    /// Print the secret that signs the requests of a webhook which names none
+    #[command(after_help = "\
+Example:
+  cortado events secret over_budget --stream usage")]
+    Secret {
+        /// Name of the output, or of a view
+        output: String,
+        #[command(flatten)]
+        stream: StreamArgument,
+    },
     /// Put a new schema set in force: later batches are validated with it, earlier ones keep theirs
     Reload {
         /// Folder of JSON Schemas (files that end in .json), instead of those that are built in

@@ -123,8 +123,7 @@ impl Stream {
             let aged_ms = batch.until_ms.saturating_sub(retention_ms);
             let outlives_ms = |view| {
                 let own = log.views.get(view).and_then(|view| view.spec.retention_ms);
-                let retentions = own.zip(self.plan.retention_ms());
-                retentions.map_or(0, |(own, events)| own.saturating_sub(events).max(0))
+                own.unwrap_or(FOREVER_MS).saturating_sub(retention_ms).max(0)
             };
             let retired_ms = self.plan.last_end_by(left.retired_ms());
             // A checkpoint that only commits parts changes no view.

@@ -21,10 +21,9 @@ use crate::jobs::progress::{Progress, ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 
-mod cancellation;
 mod catch_up;
 pub(crate) mod kept;
-mod loads;
+pub(crate) mod loads;
 mod reply;
 mod requests;
 mod search;

@@ -30,7 +30,7 @@
 //!
 //! A load of a stored table that is done is alive until it is deleted. A node that holds only its
 //! batches may not know that it is done, but each quorum has a member with its manifest, which refuses. In the
-//! same way, a member with the definition of a view keeps a stream that has ended.
+//! same way, a member with the specification of a stream keeps that stream, also after its end, until it is dropped.
 //!
 //! Each process measures elapsed time and uses no wall clock. After a restart it continues from the
 //! last value on disk. Moving a job's entries to another node is no sign of life; the elapsed time

@@ -456,6 +456,7 @@ impl JobLog {
             JobEntry::Resumed => self.stream_mut().is_resumed = true,
             JobEntry::Acknowledged(gaps) => self.stream_mut().acknowledge(gaps),
             JobEntry::Verdicts(verdicts) => self.stream_mut().add_verdicts(verdicts),
+            JobEntry::WebhookSeed(seed) => _ = self.stream_mut().seeds.insert(seed),
             JobEntry::Cancel => self.cancelled = true,
             JobEntry::View(id, spec) => self.stream_mut().views.add(id, spec),
             JobEntry::DropView(id) => self.stream_mut().views.drop(id),
@@ -605,9 +606,9 @@ impl JobLog {
         self.is_stream() && !self.cancelled && self.manifest.is_none()
     }
 
-    /// Whether it is a stream with views that can be read, also after its end.
-    pub(crate) fn has_views(&self) -> bool {
-        self.stream().views.all().next().is_some() && (self.is_done() || self.ended().is_none())
+    /// Whether it is a stream whose events can be read, also after its end.
+    pub(crate) fn keeps_events(&self) -> bool {
+        self.is_stream() && (self.is_done() || !self.cancelled)
     }
 
     /// The ends of processes that it is likely to have caused.

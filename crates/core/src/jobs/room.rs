@@ -76,7 +76,7 @@ pub(crate) fn check(facts: &Facts, owner: &str, bytes: usize) -> Result<(), Clie
     if lasting.fills(room) || jobs.fills(room + room / 4) {
         return refuse(format!(
             "{} jobs are kept, {} of them of '{owner}', who can have no more: cancel and `cortado delete` \
-             some, or wait until those that have ended give way",
+             some, drop streams that have ended, or wait until ended jobs give way",
             jobs.all, jobs.own
         ));
     }

@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use cortado_catalog::{Change, Output, Replica};
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus, NameId};
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame::FrameError;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId};
 
 use super::Core;
-use crate::clients::answers::answer;
+use crate::clients::answers::{answer, loads};
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::jobs::purpose::{Asked, Origin};
@@ -191,6 +191,15 @@ impl Core {
             (None, Change::Remove(load)) => {
                 let next = self.answers.delete(&self.facts, origin, load);
                 self.lead_answers(next);
+            }
+            (None, Change::Abort(load)) if asked.request == ClientRequest::Delete(load) => {
+                match loads::check_unlisted(&self.facts, load) {
+                    Ok(()) => {
+                        let next = self.answers.delete(&self.facts, origin, load);
+                        self.lead_answers(next);
+                    }
+                    Err(refused) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
+                }
             }
             (None, _) => self.on_ask(origin, asked),
         }

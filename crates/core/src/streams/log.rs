@@ -5,7 +5,9 @@ use std::sync::{Arc, OnceLock};
 
 use cortado_protocol::backup::Heritage;
 use cortado_protocol::limits::MEMBERS;
-use cortado_protocol::stream::{Content, Floors, LateTimes, Publisher, SchemaFile, Seal, Verdict};
+use cortado_protocol::stream::{
+    Content, Floors, LateTimes, Publisher, SchemaFile, Seal, Verdict, WebhookSeed,
+};
 use cortado_protocol::view::Acknowledgement;
 use cortado_protocol::{Edge, Rules, frame};
 use cortado_stream::{Columns, SchemaSet, StreamPlan};
@@ -74,6 +76,8 @@ pub struct StreamLog {
     /// What it has from a backup. The router takes the floors and the promise out.
     pub heritage: Heritage,
     pub(crate) is_resumed: bool,
+    /// What signs the requests of webhooks that name no secret.
+    pub seeds: BTreeSet<WebhookSeed>,
     /// The events that came too late, and of which queries do not warn.
     pub acknowledged_late: LateTimes,
 }

@@ -38,7 +38,7 @@ pub enum NameState {
     Reserved,
     /// It exists.
     Live,
-    /// The stream was cancelled or has failed, and has no data.
+    /// The stream is being dropped, or an earlier release has cancelled it. It has no data.
     Cancelled,
     /// The stream has ended, and keeps its data.
     Ended,

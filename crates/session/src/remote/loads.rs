@@ -45,7 +45,7 @@ impl Remote {
         }
         Err(Error::incomplete(format!(
             "the table '{}' lacks a load: {why}. If it is lost for good, `cortado delete JOB` takes it out of the \
-             table. The first load takes the table along",
+             table. Without its first load, only DROP TABLE helps",
             table.name
         )))
     }

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{self, SqlState, StreamChange};
-use cortado_protocol::catalog::{NameState, schema_of};
+use cortado_protocol::catalog::schema_of;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::stream::StreamRequest;
 use cortado_sdk::{Error, requests};
 
-use self::retention::keep_history;
+use self::retention::warn_of_dropped_windows;
 use super::checks::new_checks;
 use super::dependents::{NewColumns, check_readers, drop_readers};
 use super::views::retype::widen_views;
@@ -76,7 +76,7 @@ pub(super) async fn create_stream(
         match streams::start(&*port, NewStream { name: &full, text: &text, schemas: &[] }).await {
             Ok(Started::Running(_)) if !is_interrupted => taken(),
             Ok(Started::New(job)) if has_twin(run.txn, name).await? => {
-                requests::delete(&*port, job, false).await?;
+                requests::drop_stream(&*port, job).await?;
                 return Err(taken());
             }
             // That has begun a new transaction, and the schema may be gone in it.
@@ -84,7 +84,7 @@ pub(super) async fn create_stream(
                 if let Some(schema) = schema_of(name)
                     && let Err(gone) = run.txn.access().await?.schema(schema) =>
             {
-                requests::delete(&*port, job, false).await?;
+                requests::drop_stream(&*port, job).await?;
                 return Err(gone);
             }
             Ok(Started::New(_) | Started::Running(_)) => {
@@ -142,7 +142,7 @@ pub(super) async fn alter_stream(
     }
     let [old, new] = [&schema.columns, &columns]
         .map(|columns| schema.plan.with_options(columns).map_err(Error::bad_input));
-    keep_history(run, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
+    warn_of_dropped_windows(run, &views, [old?.retention_ms(), new?.retention_ms()]).await?;
     streams::put_schemas(&*port, stream.job(), set.saturating_add(1), files).await?;
     run.txn.fence_schemas(stream.job(), set.saturating_add(1)).await?;
     if from_ms > i64::MIN {
@@ -211,20 +211,11 @@ pub(super) async fn drop_stream(
     }
     let ids = Vec::from_iter(jobs.iter().map(|listed| listed.id.stream));
     drop_readers(run, &ids, None, cascade).await?;
-    if let Some(stream) = directory.stream(name).filter(NamedStream::is_running) {
-        if !cascade {
-            run.txn.fence_views(stream.job()).await?;
-        }
-        // With views, the stream would first publish all their rows as final.
-        for view in directory.views_of(stream.job()) {
-            match view.delete(&*port).await {
-                Err(Error::Ended(_)) => break,
-                deleted => deleted?,
-            }
-        }
+    if let Some(stream) = directory.stream(name).filter(|stream| stream.is_running() && !cascade) {
+        run.txn.fence_views(stream.job()).await?;
     }
-    for listed in jobs {
-        requests::delete(&*port, listed.id.stream, listed.state != NameState::Live).await?;
+    for job in ids {
+        requests::drop_stream(&*port, job).await?;
     }
     Ok(Answer::Dropped { kind: Kind::Stream, name: name.to_owned() })
 }

@@ -56,6 +56,16 @@ fn pauses_between_attempts_grow_as_the_plan_says_up_to_the_longest() {
 }
 
 #[test]
+fn a_row_is_tried_for_four_days_unless_the_webhook_names_attempts() {
+    let webhook =
+        |keys: &str| Webhook::of_view("v", &format!("webhook = 'http://h'\n{keys}")).unwrap();
+    let hours = |hours: u64| std::time::Duration::from_secs(hours * 3_600);
+    assert!(!webhook("").gives_up(u32::MAX, hours(95)) && webhook("").gives_up(1, hours(96)));
+    let named = webhook("attempts = 3");
+    assert!(!named.gives_up(2, hours(1_000)) && named.gives_up(3, hours(0)));
+}
+
+#[test]
 fn a_mistake_is_reported_with_its_line() {
     assert!(StreamPlan::parse(&plan("", WINDOW)).is_ok());
     for (text, line, part) in [

@@ -2,13 +2,19 @@
 //!
 //! The path of a URL is often all that authorizes a request. So it is a secret, like the key for signatures and the
 //! values of headers: only the scheme and the host are shown.
+//!
+//! A webhook that names no secret is signed with a key that follows from its URL and its stream's seed. So the key
+//! outlasts every change of a view, and no receiver can sign for another one.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use cortado_engine::CompileError;
-use cortado_protocol::Rules;
+use cortado_protocol::stream::WebhookSeed;
+use cortado_protocol::{JobId, Rules};
 use data_encoding::BASE64;
+use ring::hmac;
 use serde::Deserialize;
 
 use super::identity::needs_upgrade;
@@ -16,8 +22,10 @@ use super::span::span_ms;
 
 /// Longest URL, in bytes.
 const URL_BYTES: usize = 2_048;
-/// Most attempts to deliver a row.
+/// Most attempts that a webhook can name.
 const ATTEMPTS: u32 = 100;
+/// A webhook that names no number of attempts tries a row for so long: over a long weekend.
+const TRIES_FOR: Duration = Duration::from_secs(4 * 86_400);
 /// The start of a key for signatures, and the bytes that the key may have (Standard Webhooks).
 const KEY_PREFIX: &str = "whsec_";
 const KEY_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
@@ -73,8 +81,7 @@ pub struct Webhook {
     pub output: String,
     /// An `http` or `https` URL. It is a secret: people get [`Webhook::shown`].
     pub url: String,
-    /// Attempts for each row.
-    pub attempts: u32,
+    attempts: Option<u32>,
     key: Option<Vec<u8>>,
     headers: Vec<(String, String)>,
     retry: Retry,
@@ -149,8 +156,7 @@ impl Webhook {
         let headers = headers.collect::<Result<_, _>>()?;
         let first_ms = span_ms(first.as_deref().unwrap_or("1s"), 1)?;
         let longest_ms = span_ms(longest.as_deref().unwrap_or("1m"), 1)?;
-        let attempts = attempts.unwrap_or(8);
-        if longest_ms < first_ms || !(1..=ATTEMPTS).contains(&attempts) {
+        if longest_ms < first_ms || attempts.is_some_and(|named| !(1..=ATTEMPTS).contains(&named)) {
             return Err(format!(
                 "'longest' is at least as long as 'first', and 'attempts' is 1 to {ATTEMPTS}"
             )
@@ -171,10 +177,43 @@ impl Webhook {
         self.first_ms.saturating_mul(times.max(1)).min(self.longest_ms)
     }
 
-    /// The key with which requests are signed, if there is one.
+    /// The longest pause between two attempts, in milliseconds.
     #[must_use]
-    pub fn key(&self) -> Option<&[u8]> {
-        self.key.as_deref()
+    pub const fn longest_ms(&self) -> i64 {
+        self.longest_ms
+    }
+
+    /// Whether a row is given up that has failed so often, and for so long.
+    #[must_use]
+    pub fn gives_up(&self, failed: u32, failing_for: Duration) -> bool {
+        self.attempts.map_or(failing_for >= TRIES_FOR, |attempts| failed >= attempts)
+    }
+
+    /// Whether it names no secret, so that its stream's seed signs its requests.
+    #[must_use]
+    pub const fn needs_seed(&self) -> bool {
+        self.key.is_none()
+    }
+
+    /// The keys with which requests are signed: its own, or else one for each seed of its stream.
+    #[must_use]
+    pub fn keys(&self, seeds: &[WebhookSeed]) -> Vec<Vec<u8>> {
+        match &self.key {
+            Some(key) => vec![key.clone()],
+            None => seeds.iter().map(|seed| derive(seed, self.url.as_bytes()).to_vec()).collect(),
+        }
+    }
+
+    /// The secret with which a receiver verifies what a seed signs.
+    #[must_use]
+    pub fn secret_of(&self, seed: &WebhookSeed) -> String {
+        format!("{KEY_PREFIX}{}", BASE64.encode(&derive(seed, self.url.as_bytes())))
+    }
+
+    /// The seed of a stream, from the random bytes of a process.
+    #[must_use]
+    pub fn seed(entropy: &WebhookSeed, stream: JobId) -> WebhookSeed {
+        WebhookSeed(derive(entropy, &stream.0.to_be_bytes()))
     }
 
     /// The names and values of the headers that the plan adds.
@@ -213,6 +252,12 @@ impl fmt::Debug for Webhook {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Webhook({} to {})", self.output, self.shown())
     }
+}
+
+/// HMAC-SHA256, so the result tells nothing of the seed, or of what it gives for other labels.
+fn derive(seed: &WebhookSeed, label: &[u8]) -> [u8; 32] {
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &seed.0), label);
+    tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 /// The scheme, the authority, and the path without its first slash.

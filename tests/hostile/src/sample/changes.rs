@@ -76,7 +76,7 @@ fn view_gaps() -> ViewGaps {
 
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 9] {
+pub fn changing_entries() -> [JobEntry; 10] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -96,6 +96,7 @@ pub fn changing_entries() -> [JobEntry; 9] {
             number: 2,
             content: Content { source: 3, meta: 5 },
         }]),
+        JobEntry::WebhookSeed(cortado_protocol::stream::WebhookSeed([7; 32])),
     ]
 }
 
@@ -125,6 +126,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     [
         StreamRequest::Parts,
         StreamRequest::Image,
+        StreamRequest::WebhookSecret("v".into()),
         StreamRequest::Part(part(), Slot(1)),
         StreamRequest::Vacuum(Vacuum { id: 4, letters }),
         StreamRequest::Rename("calls".into()),

@@ -121,7 +121,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     catalog.into_iter().map(ClientRequest::Catalog).chain(blocks.map(ClientRequest::Blocks)).chain(
         [
             ClientRequest::Keep(kept().into()),
-            ClientRequest::Discard(id(PartKind::Writer)),
+            ClientRequest::DropStream(JobId(1)),
             ClientRequest::Stream(JobId(1), StreamRequest::View(ViewRequest::Options(ViewId(2)))),
         ],
     )

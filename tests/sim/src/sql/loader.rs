@@ -12,7 +12,7 @@ use cortado_protocol::catalog::{CatalogRequest, Object};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_sdk::{Error, Reply, Requests, requests};
+use cortado_sdk::{Error, Reply, Requests};
 use cortado_session::{Answer, Finder, Options, OwnFiles, Port, Script, Session};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -194,9 +194,16 @@ impl Loader {
         }
         if let Statement::Drop(_, true) = statement {
             for load in tables[0].content.iter().flat_map(|content| &content.loads) {
-                requests::delete(&*self.port, *load, true).await?;
+                let deleted = self.port.ask(ClientRequest::Delete(*load)).await;
+                let was_dropped = self.history.borrow().may_be_gone(*load);
+                match deleted {
+                    Ok(_) if !was_dropped => {
+                        return Err(Error::incomplete(format!("a table has lost the load {load}")));
+                    }
+                    Ok(_) | Err(Error::Conflict(_) | Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
             }
-            return Ok(Answer::Unchanged);
         }
         let options = Options { data: root.to_owned(), ..Options::default() };
         let mut session =

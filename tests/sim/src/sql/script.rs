@@ -33,7 +33,7 @@ pub(super) enum Statement {
     Create(&'static str, File),
     Insert(&'static str, File),
     Query(Shape, Vec<Input>),
-    /// With `true`, the client deletes the job of each load. Otherwise it runs `DROP TABLE`.
+    /// With `true`, the client first tries to delete the job of each load, which has to keep its rows.
     Drop(&'static str, bool),
 }
 

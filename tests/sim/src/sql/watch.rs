@@ -52,11 +52,10 @@ impl Watch {
     }
 }
 
-/// The tables and the loads that a request removes.
+/// The tables that a request removes. Deleting a job removes no rows.
 fn removed_by(request: &ClientRequest) -> &[JobId] {
     match request {
         ClientRequest::Catalog(CatalogRequest::Transact(transaction)) => &transaction.commit.drops,
-        ClientRequest::Delete(job) => std::slice::from_ref(job),
         _ => &[],
     }
 }

@@ -147,7 +147,7 @@ impl Answers {
                 ClientRequest::Submit(_)
                 | ClientRequest::SubmitUnder(..)
                 | ClientRequest::Restore(..) => true,
-                ClientRequest::Delete(_) => is_lost_stream,
+                ClientRequest::DropStream(_) => is_lost_stream,
                 _ => false,
             };
             !unheard && (needs_no_spec || !lacks_spec) && facts.members.is_reachable(origin.0)
@@ -155,7 +155,7 @@ impl Answers {
         let (requests, untold): (Vec<_>, Vec<_>) = search.parked.into_iter().partition(told);
         let message = if is_lost_stream && !unheard {
             &format!(
-                "no node has the plan of a stream; if it is lost for good, `cortado delete {job} --yes` frees its name"
+                "no node has the plan of a stream; if it is lost for good, DROP STREAM \"{job}\" CASCADE frees its name"
             )
         } else if lacks_spec && !unheard {
             "the nodes that answer know the job, but none of them has its specification: it may be on a \

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cortado_catalog::Change;
+use cortado_engine::sql::quoted;
 use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::expiry::Reason;
@@ -17,7 +18,7 @@ use super::catch_up::{finds_all, not_found};
 use super::reply::{answer, answer_spec};
 use super::status::{self, coverage};
 use super::{Answers, JobRequest, Next, respond};
-use super::{cancellation, kept, loads};
+use super::{kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
@@ -87,8 +88,9 @@ impl Answers {
         request: JobRequest,
     ) -> Result<Next, ClientError> {
         let JobRequest { origin, job, ref asked, searched } = request;
-        let deletes = matches!(asked.request, ClientRequest::Delete(_));
-        if deletes && loads::is_removable(facts, &asked.caller, job) {
+        let drops = matches!(asked.request, ClientRequest::DropStream(_));
+        let deletes = drops || matches!(asked.request, ClientRequest::Delete(_));
+        if deletes && loads::is_lost(facts, &asked.caller, job, searched) {
             return Ok(request.after(Change::Remove(job)));
         }
         if let Some(report) = names::report(facts, job, opens_stream(&asked.request)) {
@@ -127,7 +129,7 @@ impl Answers {
         let log = facts.jobs.get(job);
         let Some((log, brief)) = log.and_then(|log| Some((log, log.brief.as_ref()?))) else {
             // A stream whose log is lost can give its name up.
-            let gives_up = deletes && facts.away() == 0;
+            let gives_up = drops && facts.away() == 0;
             let removal = names::removal(facts, &asked.caller, job).filter(|_| gives_up);
             return removal
                 .map(|removal| request.after(removal))
@@ -162,7 +164,7 @@ impl Answers {
                 respond(out, origin, ClientResponse::Rules(of_set.unwrap_or(brief.rules)))
             }
             ClientRequest::Profile(_) => Next::Profile(job, origin),
-            ClientRequest::Stream(..) if !brief.is_stream => {
+            ClientRequest::Stream(..) | ClientRequest::DropStream(_) if !brief.is_stream => {
                 return Err(ClientError::bad_input(format!("job {job} is no stream")));
             }
             ClientRequest::Stream(..) if names::is_dropped(facts, NameId::of(job)) => {
@@ -210,27 +212,32 @@ impl Answers {
             ClientRequest::Cancel(_) => {
                 // On this disk alone, a cancellation would hide an end that other nodes have.
                 facts.replicas_suffice()?;
-                Next::record(origin, job, cancellation::entry(facts, log))
+                Next::record(origin, job, cancellation(log))
+            }
+            ClientRequest::DropStream(_) if log.is_running_stream() => {
+                facts.replicas_suffice()?;
+                Next::record(origin, job, JobEntry::Cancel)
+            }
+            ClientRequest::Delete(_) if brief.is_stream => {
+                return Err(keeps_events(job, brief.plan_name()));
             }
             // While views differ, another coordinator may have just ended the job.
             ClientRequest::Delete(_) if !searched && log.ended().is_none() => {
                 self.search(facts, out, request)
             }
-            ClientRequest::Delete(_) => match deletable(facts, progress, job) {
-                Ok(()) if facts.is_catalogued(job) => request.after(Change::Remove(job)),
-                Ok(()) => match names::removal(facts, &asked.caller, job) {
+            ClientRequest::Delete(_) if job.is_load() => {
+                deletable(facts, progress, job)?;
+                loads::check_not_committing(facts, job)?;
+                // This changes nothing if a table has the load, and the answer follows from the catalog.
+                request.after(Change::Abort(job))
+            }
+            ClientRequest::Delete(_) | ClientRequest::DropStream(_) => {
+                deletable(facts, progress, job)?;
+                match names::removal(facts, &asked.caller, job) {
                     Some(removal) => request.after(removal),
                     None => self.delete(facts, origin, job),
-                },
-                Err(error)
-                    if error.kind == ErrorKind::Conflict && cancellation::is_pending(log) =>
-                {
-                    let message = "the stream is being ended: ask again to delete it";
-                    answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-                    Next::Record { job, entry: Box::new(JobEntry::Cancel), client: None }
                 }
-                Err(refused) => return Err(refused),
-            },
+            }
             ClientRequest::Result { chunk, .. } if job.keeps_nothing() => {
                 Next::Chunk(origin, job, chunk)
             }
@@ -278,7 +285,6 @@ impl Answers {
             | ClientRequest::Catalog(_)
             | ClientRequest::Blocks(_)
             | ClientRequest::Keep(_)
-            | ClientRequest::Discard(_)
             | ClientRequest::Ring
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)
@@ -401,6 +407,26 @@ fn ended(facts: &Facts, job: JobId, table: u16, batches: u64) -> Result<(), Clie
         }
         _ => Ok(()),
     }
+}
+
+/// The entry that answers a cancellation.
+fn cancellation(log: &JobLog) -> JobEntry {
+    match log.outcome() {
+        // It is too late to cancel. The client gets the job's outcome when that is durable.
+        Some(outcome) => outcome,
+        // A cancelled job keeps nothing, so a stream ends in order.
+        None if log.is_running_stream() => JobEntry::Halt,
+        None => JobEntry::Cancel,
+    }
+}
+
+/// Why a stream is not deleted like a job.
+fn keeps_events(job: JobId, name: &str) -> ClientError {
+    ClientError::conflict(format!(
+        "job {job} is the stream '{name}', which keeps its events until it is dropped: DROP STREAM {} deletes \
+         all streams of that name, and DROP STREAM \"{job}\" only this one",
+        quoted(name)
+    ))
 }
 
 /// Checks whether a job can be deleted now.

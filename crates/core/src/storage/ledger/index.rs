@@ -62,6 +62,8 @@ struct OfStream {
     logged: Coverage,
     /// The vacant slots of sparse batches.
     vacant: BTreeMap<u64, SlotSet>,
+    /// The same with the batch's source, while the summary of a rival is held beside it.
+    contested: BTreeMap<u64, (Source, SlotSet)>,
 }
 
 impl EdgeIndex {
@@ -143,6 +145,7 @@ impl EdgeIndex {
         }
         let stream = self.stream.get_or_insert_default();
         (stream.floor, stream.vacant) = (floor, stream.vacant.split_off(&floor));
+        stream.contested = stream.contested.split_off(&floor);
         for (at, chunk) in &mut self.chunks {
             let first = *at * chunk::NUMBERS;
             if first < floor {
@@ -252,6 +255,7 @@ impl EdgeIndex {
         }
         self.note_meta(number);
         self.doubt_vacant(number);
+        self.end_contest(number);
         removed
     }
 

@@ -91,9 +91,13 @@ pub(super) async fn copy_stream(
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {
-                run.cx.warn(&format!("the snapshot lacks the view '{name}': {error}"));
-                to.members.push(Member { failure: Some(error.diagnostic()), ..of_view });
-                continue;
+                return Err(Error::coded(
+                    error.code(),
+                    format!(
+                        "no snapshot was made, because a row of the view '{name}' can't be computed: {error}. \
+                         Correct its events, DELETE the row, or replace the view by one with a guard"
+                    ),
+                ));
             }
             pages => pack_view(run, &view, owner.clone(), pages?).await?,
         };

@@ -9,7 +9,7 @@ use cortado_views::Baseline;
 use serde_json::Value;
 
 use super::analyst::{Analyst, Answer, Followed, Reading};
-use super::definitions::SECONDS;
+use super::definitions::{AS_THE_STREAM_MS, SECONDS};
 use super::journal::Checkpoints;
 use super::model::{Fate, Model, Retirements, table};
 use super::rows::{self, Group, Published};
@@ -141,8 +141,7 @@ impl Checker<'_> {
         if failed as u64 != status.failed {
             return Err(format!("it fails for {failed} events"));
         }
-        // A view's own retention is longer than any run.
-        let expired_ms = status.expired_ms.filter(|_| view.retention_ms.is_none());
+        let expired_ms = status.expired_ms.filter(|_| view.retention_ms == Some(AS_THE_STREAM_MS));
         let is_kept = |group: &Group| {
             group
                 .since_ms

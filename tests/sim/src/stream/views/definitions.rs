@@ -43,6 +43,9 @@ pub(super) struct Definition {
     pub(super) life: Life,
 }
 
+/// A retention that stands for the stream's, since it is shorter. Any other one outlasts a run.
+pub(super) const AS_THE_STREAM_MS: i64 = 1;
+
 /// A view by second and key. It is also the query over the stream itself.
 pub(super) const SECONDS: Definition = Definition {
     name: "seconds",
@@ -52,7 +55,7 @@ pub(super) const SECONDS: Definition = Definition {
     fails: false,
     joins: false,
     threshold: 1,
-    retention_ms: None,
+    retention_ms: Some(AS_THE_STREAM_MS),
     has_webhook: false,
     life: Life::Always,
 };
@@ -60,7 +63,7 @@ pub(super) const SECONDS: Definition = Definition {
 /// A run has some of these.
 pub(super) const ALL: [Definition; 11] = [
     SECONDS,
-    Definition { name: "wide", window_ms: Some(5_000), ..SECONDS },
+    Definition { name: "wide", window_ms: Some(5_000), retention_ms: None, ..SECONDS },
     Definition { name: "sliding", window_ms: Some(4_500), slide_ms: Some(1_500), ..SECONDS },
     Definition { name: "totals", window_ms: None, ..SECONDS },
     Definition { name: "sparse", window_ms: Some(2_000), grouping: Grouping::Content, ..SECONDS },

@@ -233,3 +233,15 @@ fn of_the_rival_of_a_sparse_batch_only_the_meta_slot_passes() {
     let hiding = batch_of(0, SlotSet::META, SlotSet(0b11));
     assert_eq!(index.compare(&hiding.head), Comparison::Conflict(META_SLOT));
 }
+
+#[test]
+fn the_slots_of_a_sparse_batch_are_vacant_again_if_its_dense_rival_loses() {
+    for (loser, vacant) in [(2, SlotSet(0b10)), (1, SlotSet::EMPTY)] {
+        let mut index = EdgeIndex::default();
+        take(&mut index, &batch_of(9, SlotSet(0b01), SlotSet(0b10)), Location::Durable(record(1)));
+        take(&mut index, &batch_of(8, SlotSet::META, SlotSet::EMPTY), Location::Durable(record(2)));
+        assert_eq!(index.vacant_in(&Coverage::range(1, 2)), SlotSet::EMPTY);
+        assert!(index.remove(1, Location::Durable(record(loser))));
+        assert_eq!(index.vacant_in(&Coverage::range(1, 2)), vacant);
+    }
+}

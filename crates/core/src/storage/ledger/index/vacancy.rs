@@ -6,7 +6,7 @@
 //! The next run of a publisher may end a generation under the number of a sparse batch. That end has no lines, and an empty delta in
 //! every slot. So its records contradict no vacant slot.
 
-use cortado_protocol::entry::EntryHead;
+use cortado_protocol::entry::{EntryHead, Source};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, SlotSet};
 
@@ -23,8 +23,35 @@ impl EdgeIndex {
 
     /// Takes the word of a record.
     pub(super) fn take_vacant(&mut self, head: &EntryHead) {
-        if head.source.bytes > 0 || !head.vacant.is_empty() {
-            self.set_vacant(head.key.number, head.vacant);
+        if head.source.bytes == 0 && head.vacant.is_empty() {
+            return;
+        }
+        let number = head.key.number;
+        let is_rival = |source: &Source| source.bytes > 0 && *source != head.source;
+        let rival = self.of_number(number).map(|(held, _)| held.source).find(is_rival);
+        if let Some((source, stream)) = rival.zip(self.stream.as_mut())
+            && let Some(vacant) = stream.vacant.get(&number)
+        {
+            stream.contested.insert(number, (source, *vacant));
+        }
+        self.set_vacant(number, head.vacant);
+    }
+
+    /// A record was removed. If it was the summary of a sparse batch's rival, the slots are vacant again.
+    pub(super) fn end_contest(&mut self, number: u64) {
+        let contested = self.stream.as_ref().and_then(|stream| stream.contested.get(&number));
+        let Some(&(source, vacant)) = contested else { return };
+        let has = |is_own: bool| {
+            self.of_number(number)
+                .any(|(held, _)| held.source.bytes > 0 && (held.source == source) == is_own)
+        };
+        let (has_own, has_rival) = (has(true), has(false));
+        if has_own && has_rival {
+            return;
+        }
+        self.stream.get_or_insert_default().contested.remove(&number);
+        if has_own {
+            self.set_vacant(number, vacant);
         }
     }
 
