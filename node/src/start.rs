@@ -479,6 +479,7 @@ fn core_config(settings: &Settings, generation: u64) -> Config {
         streams: cortado_core::StreamLimits {
             quota: settings.stream_quota_mib.map(|mib| mib.saturating_mul(1 << 20)),
             webhooks: settings.webhook_allow.clone(),
+            entropy: cortado_protocol::stream::WebhookSeed(rand::random()),
         },
         planted: None,
     }

@@ -179,12 +179,14 @@ Example:
     },
     /// Cancel a job
     ///
-    /// A stream with views ends without waiting for its publishers, and its views stay readable.
+    /// A stream ends without waiting for its publishers, and its events and views stay readable.
     Cancel {
         /// The job's id
         job: JobId,
     },
-    /// Delete a job that has ended, with its result and everything kept of it
+    /// Delete a job that has ended, with its result
+    ///
+    /// Streams and the rows of tables go only by DROP and DELETE.
     Delete {
         /// The job's id
         job: JobId,

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use cortado_protocol::client::ClientError;
+use cortado_protocol::stream::WebhookSeed;
 use cortado_protocol::topology::{Copies, Zone};
 use cortado_protocol::version::Terms;
 use cortado_protocol::{LogId, NodeId};
@@ -62,6 +63,8 @@ pub struct StreamLimits {
     pub quota: Option<u64>,
     /// Where webhooks may go.
     pub webhooks: Destinations,
+    /// Random bytes of this process, from which it makes the seeds of streams.
+    pub entropy: WebhookSeed,
 }
 
 impl StreamLimits {

@@ -236,7 +236,7 @@ impl Facts {
             && job.is_load()
             && self.dropped_head(job).is_none()
             && self.config.planted != Some(PlantedBug::CollectListed);
-        let is_kept = is_stored || job.is_query() || log.is_running_stream() || log.has_views();
+        let is_kept = is_stored || job.is_query() || log.keeps_events();
         let is_alive = works || self.ledger.awaits(job) || is_kept;
         Some(if is_alive { Duration::ZERO } else { self.unseen(log) })
     }

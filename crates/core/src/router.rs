@@ -51,7 +51,6 @@ use crate::storage::transfer::Transfers;
 use crate::tables::collector::Collector;
 use crate::tables::entries::Reassembly;
 use crate::tables::fetching::Fetching;
-use crate::tables::requests::outdated;
 use crate::tables::upkeep::Upkeep;
 use crate::tables::waiting::Waiters;
 
@@ -305,14 +304,6 @@ impl Core {
             ClientRequest::Blocks(request) => self.on_block_request(ticket, asked.caller, request),
             ClientRequest::Entries(request) => self.on_entry_request(ticket, asked.caller, request),
             ClientRequest::Keep(result) => self.keep_result(ticket, &asked.caller, &result),
-            // Such a client expects the rows to go, too.
-            ClientRequest::Delete(job) if job.is_writer() => {
-                self.out.reply(ticket, ClientResponse::Error(outdated()))
-            }
-            ClientRequest::Discard(job) => {
-                let asked = Asked { request: ClientRequest::Delete(job), ..asked };
-                self.forwarding.request(&self.facts, &mut self.out, ticket, asked);
-            }
             ClientRequest::Jobs { .. } | ClientRequest::JobStates { .. } => {
                 self.forwarding.list(&self.facts, &mut self.out, ticket, &asked)
             }

@@ -109,7 +109,7 @@ pub enum ClientRequest {
     /// [`ClientResponse::Accepted`].
     Chaos(chaos::Order),
     /// Deletes a job that has ended, with its result. Answered by [`ClientResponse::Accepted`] once
-    /// enough members have agreed that no node can bring it back.
+    /// enough members have agreed that no node can bring it back. Refused for a stream, and for a load that a table has.
     Delete(JobId),
     /// A request about a stream. Answered by [`ClientResponse::Stream`], or as the request says.
     Stream(JobId, StreamRequest),
@@ -134,8 +134,9 @@ pub enum ClientRequest {
     Blocks(BlockRequest),
     /// Stores the result of a statement that was no job. Answered by [`ClientResponse::Accepted`] once it is on W disks.
     Keep(Box<KeptResult>),
-    /// Deletes the job or the kept result of a statement that has written rows. The rows stay.
-    Discard(JobId),
+    /// Gives up a stream with all that it keeps, for `DROP STREAM`. A running one is cut off, which
+    /// [`ClientResponse::Status`] answers; the next such request deletes it like [`ClientRequest::Delete`].
+    DropStream(JobId),
     /// Reads entries for a backup, or stores them for a restore.
     Entries(EntryRequest),
     /// Submits a stream whose other entries are stored, under the name and the owner that its specification has.
@@ -174,7 +175,7 @@ impl ClientRequest {
             | Self::Upload(job)
             | Self::Cancel(job)
             | Self::Delete(job)
-            | Self::Discard(job)
+            | Self::DropStream(job)
             | Self::Stream(job, _)
             | Self::EndTable { job, .. }
             | Self::Status { job, .. }

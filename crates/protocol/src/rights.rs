@@ -189,7 +189,7 @@ impl ClientRequest {
             Self::Catalog(
                 CatalogRequest::Recover | CatalogRequest::FreeUnlisted | CatalogRequest::Notes(_),
             ) => Right::Operate,
-            Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::Discard(_) => {
+            Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::DropStream(_) => {
                 Right::Change
             }
             Self::Blocks(BlockRequest::Read(_)) => Right::Look,
@@ -249,6 +249,7 @@ impl ClientRequest {
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)
+                | StreamRequest::WebhookSecret(_)
                 | StreamRequest::Deliver(_) => Right::Change,
             },
         }

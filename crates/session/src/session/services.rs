@@ -200,11 +200,11 @@ impl Session {
         )
     }
 
-    /// Deletes a job that has ended. If it has inserted rows, these go, too; if it has created a table, that goes.
+    /// Deletes a job that has ended, with its result.
     ///
     /// # Errors
-    /// [`Error::NotFound`] if there is no such job, and no table has its rows; [`Error::Conflict`] if a plain view reads
-    /// what would go; otherwise like [`Requests::ask`](crate::Requests::ask).
+    /// [`Error::NotFound`] if there is no such job; [`Error::Conflict`] if it is a stream, or a table or a snapshot has its
+    /// rows; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub fn delete_job(&mut self, job: JobId) -> Reply<'_, ()> {
         Box::pin(async move { delete_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await })
     }
