@@ -276,7 +276,7 @@ impl Reader<'_> {
         if !ignores_widths(op) {
             name.extend(nodes.iter().chain([&id]).map(|node| type_name(self.scalars.ty(*node))));
         }
-        Meaning { hash: hash(&name, hashes), divisors, needed }
+        Meaning { hash: hash(&name, hashes), divisors, needed, guarded: None }
     }
 
     fn text(&self, node: NodeId) -> Option<&str> {
