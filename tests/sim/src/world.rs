@@ -606,7 +606,7 @@ impl World {
                 self.plan_at(done.max(earliest), Event::Task { node, boot, id, output });
             }
             Effect::Reply(ticket, response, tail) => {
-                let response = crate::operator::retried(response);
+                let response = Box::new(crate::operator::retried(*response));
                 if let Some((&client, _)) = self.asked.iter().find(|(_, last)| **last == ticket) {
                     let delay = self.delay(100, 2_000);
                     self.plan(delay, Event::Answer { client, ticket, response, tail });
