@@ -53,7 +53,10 @@ fn a_local_cluster_lives_and_dies_by_its_commands() {
 fn new_nodes_that_outnumber_the_cluster_wait_for_one_of_its_members() {
     let cluster = Cluster::empty();
     cluster.local("up").args(&["--nodes", "1"]).run().ok();
+    cluster.configure("node-1", "# mine");
     cluster.local("add").args(&["--count", "2"]).run().ok();
+    let first = std::fs::read_to_string(cluster.dir().join("node-1/node.toml")).unwrap();
+    assert!(first.contains("# mine") && first.contains("expected_nodes = 3"), "{first}");
     for node in ["node-2", "node-3"] {
         let config = std::fs::read_to_string(cluster.dir().join(node).join("node.toml")).unwrap();
         assert!(config.contains("expected_nodes = 3"), "{config}");

@@ -56,7 +56,7 @@ impl Settings {
     }
 
     /// Sets or removes a key outside of any table. A new key goes to the top.
-    pub(super) fn set(&mut self, key: &str, value: Option<Value>) {
+    pub(crate) fn set(&mut self, key: &str, value: Option<Value>) {
         if self.table.get(key) == value.as_ref() {
             return;
         }

@@ -67,9 +67,11 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         node.save()?;
     }
     // With a new disk, a node that has begun alone would otherwise begin alone again.
-    for node in nodes[..existing].iter_mut().filter(|node| node.config.expected_nodes == 1) {
-        (node.config.join, node.config.expected_nodes) = (join.clone(), expected_nodes);
-        node.save()?;
+    for node in nodes[..existing].iter().filter(|node| node.config.expected_nodes == 1) {
+        node.change([
+            ("join", join.clone().into()),
+            ("expected_nodes", i64::from(expected_nodes).into()),
+        ])?;
     }
     write_profile(folder, &nodes, &authorities)?;
     Ok(claims)

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{PortClaim, ProcessId, logs};
 use crate::Error;
-use crate::authorities::NodeFiles;
+use crate::authorities::{NodeFiles, internal};
 use crate::init::settings::{Settings, marked};
 
 /// Environment variable with the path of the daemon, if it is not beside the client.
@@ -89,7 +89,22 @@ impl NodeFolder {
         Ok(Self { node_dir: NodeDir::new(path), config })
     }
 
-    /// Writes the configuration.
+    /// Changes keys in the file of its configuration. The user's lines and comments stay.
+    pub(super) fn change(
+        &self,
+        keys: impl IntoIterator<Item = (&'static str, toml::Value)>,
+    ) -> Result<(), Error> {
+        let path = self.node_dir.config();
+        let text = fs::read_to_string(&path).map_err(|source| Error::io("read", &path, source))?;
+        let mut settings = Settings::parse(text).map_err(internal)?;
+        for (key, value) in keys {
+            settings.set(key, Some(value));
+        }
+        crate::files::replace(&path, settings.text().as_bytes())
+            .map_err(|source| Error::io("write", &path, source))
+    }
+
+    /// Writes the configuration of a new node.
     pub(super) fn save(&self) -> Result<(), Error> {
         let path = self.node_dir.config();
         let text = toml::to_string(&self.config).expect("plain values serialize to TOML");
