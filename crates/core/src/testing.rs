@@ -12,7 +12,7 @@ use cortado_protocol::job::{FileSpec, JobEntry, JobSpec, TableFiles};
 use cortado_protocol::peer::{Hello, StreamNeeds};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Floors, StreamRequest};
-use cortado_protocol::{EntryKey, JobId, LogId, NodeId, PROTOCOL_VERSION};
+use cortado_protocol::{EntryKey, JobId, LogId, NodeId};
 #[cfg(test)]
 use cortado_protocol::{job::BatchHeader, peer::PeerMessage};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cortado_dataset::{CONVERSION, Discovered, Survey};
-use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
+use cortado_engine::sql::{Catalog, Parameter, nearest};
 use cortado_sdk::Error;
 
 use crate::finder::Finder;

@@ -294,7 +294,7 @@ impl Sources {
                 PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
             let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
             let read = (0..view.view.columns().len()).filter(|at| ranges.has_column(name, *at));
-            let read = read.collect();
+            let read = Some(read.collect());
             let Some(fetched) = Pages::fetch(port, job, having, read, first, cx.folder()).await?
             else {
                 return Ok(None);

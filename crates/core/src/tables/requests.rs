@@ -4,8 +4,7 @@ use cortado_catalog::{Change, Conflict, State};
 use cortado_engine::sql::{HIDDEN, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    CatalogRequest, Commit, Listing, Name, NameId, Note, Objects, RIGHTS, Transaction, Verdict,
-    schema_of,
+    CatalogRequest, Commit, Listing, Name, NameId, Note, Objects, RIGHTS, Transaction, schema_of,
 };
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use cortado_engine::Plan;
 use cortado_engine::blocks::Blocks;
-use cortado_engine::sql::{Prepared, SqlState, Statement};
+use cortado_engine::sql::{Prepared, Statement};
 use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
 

@@ -15,7 +15,6 @@ use crate::Run;
 use crate::plain_view::{PlainView, have_one_origin};
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
-use crate::views::named::NamedView;
 use crate::work::{PLAN, all_of, work_of};
 
 /// A plain view that reads some streams or materialized views.

@@ -27,7 +27,7 @@ pub(crate) struct Pages {
 
 impl Pages {
     /// Fetches the requested page and all later ones; `None` if the snapshot or the view is gone. Only an
-    /// expression of the columns with the places in `read` can make it fail; `None` stands for all, and others need protocol 25.
+    /// expression of the columns with the places in `read` can make it fail; `None` stands for all.
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::SqlState;
 use cortado_protocol::gaps::ViewGaps;
 use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
 use cortado_sdk::Error;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::sql::SqlState;
 use cortado_engine::view::{Heir, View};
 use cortado_protocol::rights::Role;
 use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
@@ -12,7 +11,7 @@ use cortado_stream::time_text;
 
 use crate::views::named::{NamedStream, NamedView, OpenView};
 use crate::views::{gaps, requests};
-use crate::{Kind, Port, Run, Transaction, streams, terms};
+use crate::{Kind, Port, Run, streams, terms};
 
 /// A view that a statement may change.
 pub(crate) struct ChangedView {
