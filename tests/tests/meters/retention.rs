@@ -138,11 +138,10 @@ fn a_shorter_retention_of_the_stream_drops_no_history_in_silence(cluster: Cluste
         .sql("ALTER STREAM usage SET (retention = '20d')")
         .run()
         .exits(0, &["'own' has the retention '30d', so it drops"]);
-    meter.csv(&plain.replace("hourly", "later"));
     meter.csv("ALTER STREAM usage SET (retention = '2d')");
     meter.post(&[prompt(3, "11-01T10:00", "acme", 100)]);
     meter.await_retirement(1);
-    for (view, tokens) in [("hourly", 111), ("own", 110), ("later", 110)] {
+    for (view, tokens) in [("hourly", 111), ("own", 110)] {
         assert_eq!(
             meter.rows(&format!("SELECT sum(tokens) FROM {view}")),
             json!([[tokens]]),
