@@ -43,7 +43,7 @@ impl World {
     /// operator accepts at once what a node takes for a loss.
     pub(crate) fn watch_losses(&mut self, node: usize) {
         if self.nodes[node].process.as_ref().is_some_and(|process| process.core.may_have_lost()) {
-            if self.scenario.faults.is_empty() && self.scenario.grows() {
+            if self.scenario.grows() && self.scenario.strikes.is_empty() {
                 self.violation =
                     Some(format!("{} takes one lost disk for a loss", self.nodes[node].id));
             }
