@@ -61,8 +61,8 @@ def preload(programs: Programs, count: int, file: Path) -> None:
 class Client:
     """Repeats a request at the next node while it gets no answer, or 503."""
 
-    def __init__(self, addresses: list[str], token: str) -> None:
-        self.addresses, self.token = itertools.cycle(addresses), token
+    def __init__(self, addresses: list[str], token: str, abandoned: threading.Event) -> None:
+        self.addresses, self.token, self.abandoned = itertools.cycle(addresses), token, abandoned
         self.address = next(self.addresses)
 
     def post(self, path: str, body: str, key: str | None = None) -> Any:
@@ -81,7 +81,8 @@ class Client:
             except (OSError, http.client.HTTPException) as error:
                 problem = repr(error)
             self.address = next(self.addresses)
-            time.sleep(REST_SECONDS)
+            if self.abandoned.wait(REST_SECONDS):
+                break
         raise Failure(f"POST {path} at {self.address} failed: {problem}")
 
 
@@ -145,11 +146,13 @@ class Load:
     def __init__(self, addresses: list[str], token: str) -> None:
         self.senders, self.wallet = [Sender(f"sender-{at}") for at in range(len(addresses))], Wallet()
         self.tasks: list[Task] = []
+        self.abandoned = threading.Event()
+        client = partial(Client, token=token, abandoned=self.abandoned)
         for at, sender in enumerate(self.senders):
             turn = addresses[at:] + addresses[:at]
-            self.tasks.append(Task("posts", partial(sender.post, Client(turn, token))))
-            self.tasks.append(Task("look-ups", partial(sender.look_up, Client(turn, token))))
-        self.tasks.append(Task("transactions", partial(self.wallet.top_up, Client(addresses, token))))
+            self.tasks.append(Task("posts", partial(sender.post, client(turn))))
+            self.tasks.append(Task("look-ups", partial(sender.look_up, client(turn))))
+        self.tasks.append(Task("transactions", partial(self.wallet.top_up, client(addresses))))
         self.ended, self.pool = threading.Event(), ThreadPoolExecutor(len(self.tasks))
         self.running: list[Future[None]] = [self.pool.submit(task.repeat, self.ended) for task in self.tasks]
 
@@ -164,6 +167,11 @@ class Load:
             return all(task.answers >= count for task, count in zip(self.tasks, wanted, strict=True))
 
         wait_for("answers to all senders", have_come)
+
+    def abandon(self) -> None:
+        """Ends the tasks without their last answers."""
+        self.ended.set()
+        self.abandoned.set()
 
     def finish(self) -> None:
         """Waits for the last answers, and prints the longest time that a request took with all its retries."""

@@ -121,7 +121,7 @@ def upgrade(folder: Path, old: Programs, new: Programs, events: int, way: Callab
         # It has the name of the profile, which owns the table.
         token = old.json("init", "token", "local", "--role", "admin")["token"]
         load = Load([member["http_addr"] for member in old.json("nodes")["members"]], token)
-        cleanup.callback(load.ended.set)
+        cleanup.callback(load.abandon)
         load.await_answers()
         way(cluster, load)
         cluster.await_members(new)
