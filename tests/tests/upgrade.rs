@@ -152,6 +152,7 @@ tests_of!(
         shop::all_is_as_it_was_and_the_waiting_commit_is_relayed,
         shop::the_backup_has_constraints_keys_and_windows_and_goes_on,
         meters::the_webhook_gets_its_waiting_rows_and_writes_go_on,
+        meters::a_view_that_names_no_retention_keeps_its_windows,
     ]
 );
 
@@ -165,4 +166,8 @@ tests_of!(
     ]
 );
 
-tests_of!(of_ed6a1c2_grown, "ed6a1c2/data-grown", [grown::its_rows_stay_and_writes_go_on]);
+tests_of!(
+    of_ed6a1c2_grown,
+    "ed6a1c2/data-grown",
+    [grown::its_rows_stay_and_survive_a_lost_disk_once_the_copies_are_raised]
+);

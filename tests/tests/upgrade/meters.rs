@@ -1,10 +1,10 @@
 //! Meters of release 0.3.0 keep their rows and go on, in the data folders and in a backup.
 
 use serde_json::json;
-use tests::cluster::{Released, path_text};
+use tests::cluster::{Released, path_text, wait_for};
 
 use super::answers::{self, also_after_a_restart, assert_keeps};
-use super::sql::{assert_answers, post};
+use super::sql::{assert_answers, csv, post};
 use super::streams::{ask, old_rows, rows};
 use super::views::await_costs;
 
@@ -43,6 +43,21 @@ pub(super) fn the_webhook_gets_its_waiting_rows_and_writes_go_on(cluster: &Relea
     change(cluster);
     await_costs(cluster, "changed");
     also_after_a_restart(cluster, || assert_changed(cluster));
+}
+
+/// The release would have dropped these windows with the events, after three days.
+pub(super) fn a_view_that_names_no_retention_keeps_its_windows(cluster: &Released) {
+    cluster.start_all();
+    let later =
+        br#"{"source": "api", "id": "later", "time": "2025-12-01T00:00:00Z", "subject": "acme"}"#;
+    assert_eq!(post(cluster, "usage", later)["dead_count"], 0);
+    wait_for("November's first days to retire", 60, || {
+        (ask(cluster, "usage", &["status"])["retired_before"].as_str()? > "2025-11-20")
+            .then_some(())
+    });
+    let [query, old] =
+        ["sql", "csv"].map(|kind| answers::text(cluster, &format!("sql/stored/days.{kind}")));
+    also_after_a_restart(cluster, || assert_eq!(csv(cluster, &query), old));
 }
 
 /// Restores the backup into the emptied cluster.
