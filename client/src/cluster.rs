@@ -28,7 +28,7 @@ use cortado_protocol::topology::{PgAddrs, Tolerance, pg_addrs};
 use cortado_protocol::version::Versions;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_sdk::upload::{self, Link, Members};
-use cortado_sdk::{Causes, NoAnswer, Reply, Requests, requests};
+use cortado_sdk::{Causes, NoAnswer, Reply, Requests};
 use cortado_session::lock;
 use cortado_stream::compaction::Contents;
 use cortado_transport::Profile;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_core::coordinator::{Facts, StreamLog};
+use cortado_core::coordinator::StreamLog;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::JobEntry;

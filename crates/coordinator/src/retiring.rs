@@ -1,6 +1,5 @@
 //! The coordinator's part of retention; the members' part is in `crates/core/src/streams/retention.rs`.
 
-use cortado_core::PlantedBug;
 use cortado_core::coordinator::{Facts, JobLog, Outbox, StreamLog};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Floors, Publisher};

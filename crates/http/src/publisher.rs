@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cortado_protocol::client::{
     BatchOutcome, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
-use cortado_protocol::job::{BatchHeader, JobState};
+use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};

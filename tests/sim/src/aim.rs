@@ -5,8 +5,7 @@ use std::time::Duration;
 use cortado_core::PlantedBug;
 
 use crate::loss::{Loss, Step};
-use crate::scenario::{Fault, Scenario, Strike, Views};
-use crate::sql::Metering;
+use crate::scenario::{Fault, Scenario, Views};
 
 /// A scenario that shows this bug if it is planted, and passes otherwise.
 #[must_use]

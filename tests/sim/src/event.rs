@@ -1,7 +1,5 @@
 //! What can happen in a simulated world.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use cortado_core::StateFile;
 use cortado_core::task::TaskOutput;

@@ -132,14 +132,14 @@ impl World {
         }
     }
 
-    /// Ends a node once all have the newest protocol in force, and starts it when the stream has shown progress.
+    /// Ends a node once all run and any upgrade is over, and starts it when the stream has shown progress.
     /// A node that is recovering is in no quorum, and a new member takes no roles, so then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
         let cores =
             || self.nodes.iter().map(|node| node.process.as_ref().map(|process| &process.core));
         let recovers = cores().flatten().any(|core| core.sees_recovery() || core.has_new_member());
-        let is_new = |core: &Core| core.versions().rules() == Rules::NEWEST;
-        let is_ready = !recovers && cores().all(|core| core.is_some_and(is_new));
+        let is_upgraded = self.scenario.upgrade.is_none() || self.upgraded.has_happened;
+        let is_ready = !recovers && is_upgraded && cores().all(|core| core.is_some());
         let Some(Actor::Owner(owner)) = self.clients.last_mut() else { return };
         let has_begun = owner.has_begun();
         let Some(progress) = &mut owner.progress else { return };

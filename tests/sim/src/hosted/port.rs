@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cortado_core::PlantedBug;
 use cortado_dataset::TableReader;
 use cortado_engine::{Budget, Plan};
-use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::rights::Caller;

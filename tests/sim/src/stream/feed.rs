@@ -1,9 +1,7 @@
 //! The events of a publisher, drawn from a seed.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 
-use cortado_stream::statement::Target;
 use cortado_stream::{parse_time, time_text};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

@@ -11,13 +11,11 @@ use cortado_sdk::publisher::generation::BatchSize;
 use cortado_sdk::publisher::{self, Events, Live, LiveOptions, Naming};
 use cortado_sdk::repeatable::{Numbering, Repeatable};
 use cortado_sdk::upload::{PublisherPort, Read, reads_from};
-use cortado_sdk::{Error, requests, terms};
-use cortado_stream::statement::Record;
-use cortado_stream::{StreamPlan, time_text};
+use cortado_sdk::{Error, requests};
+use cortado_stream::StreamPlan;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 
-use super::clock::START_MS;
 use super::feed::{Feed, Line};
 use super::letters;
 use super::published::{Published, Watch};

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use cortado_protocol::Edge;
 use cortado_protocol::client::ClientResponse;
 use cortado_protocol::stream::{Place, Seal, StreamHeader};
-use cortado_stream::statement::WITHDRAWAL;
 use tokio::sync::Notify;
 
 use super::clock::FUTURE_MS;
@@ -168,9 +167,7 @@ impl Witness for Watch {
                 let Some(edge) = opened_by(request) else { return Ok(()) };
                 published.generation(edge, self.producer).is_open = true;
             }
-            (Message::Batch(_, header, _), _)
-                if returned.is_durable() && header.number != WITHDRAWAL =>
-            {
+            (Message::Batch(_, header, _), _) if returned.is_durable() => {
                 let Some(stream) = &header.stream else { return Ok(()) };
                 let generation = published.generation(stream.edge(), self.producer);
                 generation.acknowledged.insert(header.number);

@@ -1,6 +1,5 @@
 //! Snapshots and backups. What is read from them later must be what queries could have seen while they were made.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,6 @@ use cortado_session::{Script, Session};
 use tempfile::TempDir;
 
 use super::answer::Answer;
-use super::model::Statement;
 use super::script::{self, Scope};
 use super::serial::{Effect, Observed};
 use crate::hosted::{Connection, SessionPort, elapsed};

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::constraints;
 use super::crowd::{self, Errand};
-use super::events::definitions;
+use super::events::{STREAMS, definitions};
 use super::journal::{Journal, caller};
 use super::keyed::Keyed;
 use super::model::Statement;
