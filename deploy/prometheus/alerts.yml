@@ -111,10 +111,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The catalog of {{ $labels.cluster }} has no leader'
+          summary: 'The catalog of {{ $labels.cluster }} is unavailable'
           description: >-
             Statements over tables, streams and views wait. Running publishers go on. `cortado nodes` says which
-            nodes to start.
+            nodes to start, or which node has commits that the leader lacks.
 
       - alert: CortadoTooFewAlive
         # 2 is the default of `min_copies`. The node that sees the most members counts: one that is cut
