@@ -87,7 +87,7 @@ fn streams_answer_nothing_after_too_many_lost_disks_until_an_admin_accepts_that(
     replace_disks(&cluster, &["node-2", "node-4"]);
     await_summary(&cluster, "may have lost acknowledged events");
     let refuses = || {
-        for query in ["SELECT count(*) FROM usage", "FROM totals WHERE id = 'e7'"] {
+        for query in ["SELECT count(*) FROM usage", "SELECT tokens FROM totals WHERE id = 'e7'"] {
             let _ = csv(&cluster, query).run().exits(2, &["cortado accept-loss"]);
         }
     };
@@ -114,8 +114,7 @@ fn full_disks_are_shown_and_fail_changes_at_once_but_not_a_drop() {
 
     cluster.chaos(&["disk-full", "node-3", "--for", "10m"]);
     await_summary(&cluster, "has no room for new data");
-    let (http, token) =
-        (cluster.http("node-1"), format!("Bearer {}", cluster.token("ops", "admin")));
+    let (http, token) = (cluster.http("node-1"), cluster.token("ops", "admin"));
     for change in ["DELETE FROM usage WHERE id = 'e7'", "UPDATE invoices SET cents = cents + 1"] {
         let answer =
             http.send("POST", "/api/v1/sql", &[("Authorization", &token)], change.as_bytes());

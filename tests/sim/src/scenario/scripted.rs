@@ -34,7 +34,7 @@ impl Scenario {
     /// A loss under sessions or a stream. In every second run, some faults of the seed come among its steps.
     #[must_use]
     pub fn with_loss(seed: u64) -> Self {
-        if seed % 11 >= 9 {
+        if matches!(seed % 11, 4 | 6) {
             return Self::growing(seed);
         }
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x10_55e5);
