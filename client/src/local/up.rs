@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use cortado_protocol::catalog::CatalogRequest;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView, MemberState};
+use cortado_protocol::client::{
+    ClientRequest, ClientResponse, ClusterView, ErrorKind, MemberState,
+};
 use cortado_protocol::{NodeId, limits};
 
 use super::folder::Settings;
@@ -252,16 +254,15 @@ pub(super) async fn start_and_await(
         let Some(node) = running.iter().rfind(|node| !views.contains_key(&node.name())) else {
             break running;
         };
+        let ran = !started.contains(&node.name());
         match cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await {
             Ok((ClientResponse::Cluster(view), _)) if sees_all(&view, &running) => {
                 views.insert(node.name(), view);
             }
-            Err(why) if why.is_refusal() && !started.contains(&node.name()) => {
-                return Err(Error::Unreachable(format!(
-                    "{} runs already, but {why}. If it is of another release, `cortado local restart` upgrades the cluster",
-                    node.name()
-                )));
+            Ok((ClientResponse::Error(why), _)) if ran && why.kind != ErrorKind::Unavailable => {
+                return Err(refused(node, &why.message));
             }
+            Err(why) if ran && why.is_refusal() => return Err(refused(node, &why.to_string())),
             _ => {
                 give_up(deadline, &nodes, "does not see every node alive")?;
                 tokio::time::sleep(ASK_EVERY).await;
@@ -284,6 +285,14 @@ pub(super) async fn start_and_await(
         min_copies: view.min_copies,
     };
     Ok(UpReport { folder: folder.path().to_owned(), started, view, durability })
+}
+
+/// The error about a node that ran already, and refuses this client.
+fn refused(node: &NodeFolder, why: &str) -> Error {
+    Error::BadInput(format!(
+        "{} runs already, but {why}. If it is of another release, `cortado local restart` upgrades the cluster",
+        node.name()
+    ))
 }
 
 fn sees_all(view: &ClusterView, nodes: &[&NodeFolder]) -> bool {
