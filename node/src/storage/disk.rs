@@ -297,7 +297,8 @@ impl Disk {
             return Ok(());
         }
         let paths = Vec::from_iter(lost.iter().map(|file| path_of(&self.folder, &file.name())));
-        let remedy = match self.state.peers()?.is_empty() {
+        let peers = self.state.read::<Vec<KnownPeer>>(PEERS);
+        let remedy = match peers.is_ok_and(|known| known.unwrap_or_default().is_empty()) {
             false => "delete that, and start the node while its peers run, so that they refill it",
             true => {
                 "this node knows no peer that has a copy. Restore a backup into an empty folder; or delete that, \
