@@ -67,6 +67,30 @@ impl NodeState {
         }
     }
 
+    /// Writes a file, and before it its spare if it has one. So a spare is never the older one.
+    fn write_with_spare(&self, name: &str, bytes: &[u8]) -> Result<(), StateError> {
+        spare_of(name).map_or(Ok(()), |spare| self.0.write(&spare, bytes))?;
+        self.0.write(name, bytes)
+    }
+
+    /// Reads a file, or its spare if it is damaged. Either mends the other, unless the disk is full.
+    fn read_with_spare(&self, name: &str) -> Result<Option<Vec<u8>>, StateError> {
+        let (read, spare) = (self.0.read(name), spare_of(name));
+        let Some(spare) = spare else { return read };
+        let (bytes, lacking) = match (read, self.0.read(&spare).ok().flatten()) {
+            (Err(StateError::Damaged(_)), Some(bytes)) => {
+                tracing::warn!(file = name, "a state file is damaged; the node takes its spare");
+                (bytes, name)
+            }
+            (Ok(Some(bytes)), None) => (bytes, &*spare),
+            (read, _) => return read,
+        };
+        if let Err(error) = self.0.write(lacking, &bytes) {
+            tracing::warn!(%error, file = lacking, "can't write a second copy of a state file");
+        }
+        Ok(Some(bytes))
+    }
+
     fn write<T: Serialize>(&self, name: &str, value: &T) -> anyhow::Result<()> {
         Ok(self.0.write(name, &frame::to_postcard(value))?)
     }
@@ -112,6 +136,15 @@ impl NodeState {
     }
 }
 
+/// The name of the second copy of a file whose content a node without peers would lose for good.
+fn spare_of(name: &str) -> Option<String> {
+    let is_precious = |file: &StateFile| {
+        matches!(file, StateFile::Access | StateFile::Retention | StateFile::Tombstones(_))
+    };
+    let mut precious = StateFile::all().filter(is_precious);
+    precious.any(|file| file.name() == name).then(|| format!("spare-{name}"))
+}
+
 fn is_damage(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(StateError::Damaged(_)))
 }
@@ -147,7 +180,7 @@ impl Files for Disk {
         }
         match self.catalogs.get(name) {
             Some(file) => lock(file).write_from(offset, bytes),
-            None => self.state.0.write(name, bytes),
+            None => self.state.write_with_spare(name, bytes),
         }
     }
 }
@@ -257,7 +290,8 @@ impl Disk {
         for file in StateFile::all() {
             let name = &file.name();
             let catalog = self.catalogs.get(name);
-            let read = catalog.map_or_else(|| self.state.0.read(name), |file| lock(file).read());
+            let read =
+                catalog.map_or_else(|| self.state.read_with_spare(name), |file| lock(file).read());
             if let (Some(damaged), Err(error @ StateError::Damaged(_))) = (catalog, &read) {
                 tracing::warn!(%error, "this node takes the catalog from another copy");
                 salvaged = salvaged.or_else(|| lock(damaged).salvage());
@@ -298,10 +332,14 @@ impl Disk {
         }
         let paths = Vec::from_iter(lost.iter().map(|file| path_of(&self.folder, &file.name())));
         let peers = self.state.read::<Vec<KnownPeer>>(PEERS);
-        let remedy = match peers.is_ok_and(|known| known.unwrap_or_default().is_empty()) {
-            false => "delete that, and start the node while its peers run, so that they refill it",
-            true => {
-                "this node knows no peer that has a copy. Restore a backup into an empty folder; or delete that, \
+        let is_alone = peers.is_ok_and(|known| known.unwrap_or_default().is_empty());
+        let remedy = match (is_alone, lost.iter().any(|file| spare_of(&file.name()).is_some())) {
+            (false, _) => {
+                "delete that, and start the node while its peers run, so that they refill it"
+            }
+            (true, false) => "delete that, and start again",
+            (true, true) => {
+                "neither a spare nor a peer has a copy. Restore a backup into an empty folder; or delete that, \
                  start again, and repeat the changes of tokens, the revocations and the deletions of jobs"
             }
         };

@@ -68,14 +68,19 @@ fn a_node_with_damaged_state_files_says_what_to_delete_and_is_refilled() {
 }
 
 #[test]
-fn a_lone_node_keeps_its_tables_without_its_damaged_state_files() {
+fn a_lone_node_keeps_its_tables_and_tokens_although_its_state_files_are_damaged() {
     let cluster = Cluster::up(1);
+    let token = cluster.token("billing", "admin");
     sql(&cluster, "CREATE TABLE t AS SELECT 7 AS n");
     cluster.kill("node-1");
     let mut files = state_files(&cluster, "node-1");
-    files.retain(|file| !path_text(file).contains("state-catalog"));
+    files.retain(|file| {
+        !["state-catalog-", "state-spare-"].iter().any(|copy| path_text(file).contains(copy))
+    });
     files.iter().for_each(|file| damage(file));
-    assert!(start_as_advised(&cluster, "node-1").contains("knows no peer"));
+    assert!(start_as_advised(&cluster, "node-1").contains("delete that, and start again"));
+    let headers = [("Authorization", &*token)];
+    assert_eq!(cluster.http("node-1").send("POST", "/api/v1/sql", &headers, b"FROM t").status, 200);
     assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) AS n FROM t"), "n\n8\n");
 }
 
