@@ -165,7 +165,7 @@ fn a_snapshot_keeps_warnings_needs_no_other_snapshot_and_lacks_no_view(cluster: 
         CREATE VIEW near AS SELECT rate FROM p; CREATE SNAPSHOT last; CREATE VIEW old AS FROM near AT (SNAPSHOT => 'last')"]);
     meter.post(&[prompt(1, "10-31T10:00", "acme", 0)]);
     meter.csv("ALTER STREAM usage ADD COLUMN x bigint AS (subject); UPDATE p SET rate = 99");
-    meter.sql("CREATE SNAPSHOT s").run().exits(2, &["the view 'ratio'", "division by zero"]);
+    meter.sql("CREATE SNAPSHOT s").run().exits(2, &["the view 'ratio'", "divides by zero"]);
     assert_eq!(meter.csv("SHOW SNAPSHOTS").len(), 1);
     meter.csv("CREATE OR REPLACE MATERIALIZED VIEW ratio AS SELECT 10 / nullif(sum(tokens), 0) AS n FROM usage");
     meter.csv("CREATE SNAPSHOT s");

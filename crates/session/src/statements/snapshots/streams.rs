@@ -91,13 +91,12 @@ pub(super) async fn copy_stream(
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
         let rows = match pages {
             Err(error) if error.code().is_of_data() => {
-                return Err(Error::coded(
-                    error.code(),
+                return Err(Error::BadInput(error.diagnostic().reworded(|why| {
                     format!(
-                        "no snapshot was made, because a row of the view '{name}' can't be computed: {error}. \
-                         Correct its events, DELETE the row, or replace the view by one with a guard"
-                    ),
-                ));
+                        "no snapshot was made, because a row of the view '{name}' fails: {why}; or correct \
+                         its events, or DELETE the row"
+                    )
+                })));
             }
             pages => pack_view(run, &view, owner.clone(), pages?).await?,
         };
