@@ -30,7 +30,7 @@ impl Who<'_> {
         assert!([200, 403].contains(&post.status), "{post:?}");
         [
             self.send("GET", "/api/v1/streams/billing.usage/status", "").status == 200,
-            self.events(&["tail", "billing.totals"]),
+            self.events(&["tail", "billing.totals", "--no-follow"]),
             self.events(&["audit", "--jsonl", &path_text(&audit)]),
             self.events(&["publish", "--from", &path_text(&file)]),
             post.status == 200,
@@ -102,14 +102,15 @@ fn granted_posts_go_on_without_a_majority_of_the_catalog() {
     let gateway = Who::gateway(&cluster);
     let shop = Who::new(&cluster, "shop", "member");
     gateway.sql("GRANT USAGE ON SCHEMA billing TO shop; GRANT INSERT ON billing.usage TO shop");
-    let voters = wait_for("three voters", 30, || {
-        let voters = cluster.json(&["nodes"])["catalog"]["voters"].take();
-        serde_json::from_value::<[String; 3]>(voters).ok()
+    wait_for("four voters", 30, || {
+        (cluster.json(&["nodes"])["catalog"]["voters"].as_array()?.len() == 4).then_some(())
     });
     for who in [&gateway, &shop] {
         let _ = who.send("POST", EVENTS, &event(who.name)).json();
     }
-    voters.iter().filter(|voter| *voter != "node-1").take(2).for_each(|voter| cluster.kill(voter));
+    let streams = gateway.send("GET", "/api/v1/streams", "").json();
+    let others = cluster.others(&cluster.coordinator(streams[0]["job"].as_str().unwrap()));
+    others.iter().filter(|node| *node != "node-1").take(2).for_each(|node| cluster.kill(node));
     cluster.await_members();
     for who in [&gateway, &shop] {
         let answer = who.send("POST", EVENTS, &event(&format!("{} again", who.name)));
