@@ -264,9 +264,10 @@ impl Coordination {
             return None;
         }
         let summaries = facts.located(job, up_to(&ends).iter(), SlotSet::META);
-        // Every coordinator has to compute the same receipt, also while the copies rise.
-        let first = facts.config.first_copies();
-        let durability = Durability { replicas: first.replicas, min_copies: first.min_copies };
+        // A job may have several coordinators, which must compute the same receipt, also while the copies rise.
+        let copies =
+            if job.is_query() { facts.proved_copies() } else { facts.config.first_copies() };
+        let durability = Durability { replicas: copies.replicas, min_copies: copies.min_copies };
         self.open(facts.now, job).phase = Phase::Compute;
         Some(Ending { plan, ends, durability, summaries })
     }
