@@ -503,7 +503,7 @@ fn a_successor_that_fills_a_view_again_deletes_the_rows_of_displaced_events() {
 fn sessions_change_tables_during_an_upgrade_while_nodes_crash() {
     let (ms, mut all) = (Duration::from_millis, Statements::default());
     for seed in 0..40 {
-        let upgrade = Some((ms(3_000), ms(200)));
+        let upgrade = Some(ms(3_400));
         let faults = vec![(ms(3_600 + 25 * seed), Fault::Crash)];
         let scenario = Scenario {
             upgrade,
