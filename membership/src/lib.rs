@@ -7,6 +7,7 @@
 //! the ring.
 //!
 //! - [`Detector`]: SWIM failure detection and membership. Produces a [`View`].
+//! - [`Clocks`]: what the wall clocks of the other members show.
 //! - [`ring`]: which nodes of a view own a key. Every node computes it for itself.
 //! - [`Election`]: the Bully election of the node that supervises the others.
 //! - [`Supervisor`]: how the elected node brings back nodes that are down.
@@ -30,6 +31,7 @@
 //! ```
 
 pub mod bully;
+mod clocks;
 mod detector;
 mod health;
 mod hysteresis;
@@ -41,6 +43,7 @@ mod trouble;
 mod view;
 
 pub use bully::Election;
+pub use clocks::Clocks;
 pub use detector::{Counters, Detector, DetectorConfig, Output, Profile};
 pub use hysteresis::Hysteresis;
 pub use identity::{Identity, KnownPeer, next_generation};

@@ -13,6 +13,7 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::health::Illness;
+use cortado_protocol::time::TOLERANCE_MS;
 use cortado_protocol::{NodeId, limits};
 use serde::{Deserialize, Serialize};
 
@@ -20,11 +21,11 @@ use crate::bully::{self, Election};
 use crate::health::{Report, Reports};
 use crate::trouble::{NAMED, Troubles};
 use crate::{
-    Counters, Detector, DetectorConfig, Identity, KnownPeer, Member, MemberState, Output, Trouble,
-    View,
+    Clocks, Counters, Detector, DetectorConfig, Identity, KnownPeer, Member, MemberState, Output,
+    Trouble, View,
 };
 
-/// First byte of the detector's datagrams.
+/// First byte of the detector's datagrams. The next eight have the sender's wall clock.
 const SWIM: u8 = 0;
 /// First byte of the election's datagrams.
 const ELECTION: u8 = 1;
@@ -75,6 +76,11 @@ pub struct Membership {
     lead: Lead,
     troubles: Troubles,
     reports: Reports,
+    clocks: Clocks,
+    /// The last reading of this node's clocks: the monotonic one, and the wall clock.
+    reading: (Duration, u64),
+    /// The clocks have changed since the last view.
+    has_new_clocks: bool,
     /// The view reported last: the detector's view with the reports of health.
     shown: View,
     /// No node had anything to report when that view was made.
@@ -101,6 +107,9 @@ impl Membership {
             lead: Lead::default(),
             troubles: Troubles::default(),
             reports: Reports::default(),
+            clocks: Clocks::default(),
+            reading: (now, unix_ms),
+            has_new_clocks: false,
             shown: View::default(),
             was_quiet: true,
             malformed: 0,
@@ -112,9 +121,19 @@ impl Membership {
 
     /// Handles a datagram. `from` is the sender's name, proved by its certificate.
     pub fn handle_packet(&mut self, now: Duration, unix_ms: u64, from: NodeId, data: &[u8]) {
+        self.read_clock(now, unix_ms);
         match data.split_first() {
             _ if self.left => return,
-            Some((&SWIM, swim)) => self.detector.handle_packet(now, unix_ms, from, swim),
+            Some((&SWIM, dated)) => match dated.split_first_chunk() {
+                Some((clock, swim)) => {
+                    self.detector.handle_packet(now, unix_ms, from, swim);
+                    if from != self.me().id && self.detector.view().get(from).is_some() {
+                        self.has_new_clocks |=
+                            self.clocks.hear(now, from, u64::from_le_bytes(*clock));
+                    }
+                }
+                None => self.malformed += 1,
+            },
             Some((&ELECTION, message)) if data.len() <= limits::GOSSIP_BYTES => {
                 match from_postcard::<Said>(message) {
                     Ok(said) if said.troubles.len() <= NAMED => self.hear(now, from, said),
@@ -168,6 +187,7 @@ impl Membership {
         if self.left {
             return;
         }
+        self.read_clock(now, unix_ms);
         self.detector.tick(now, unix_ms);
         // The election needs the newest view before it takes silence for an answer.
         self.settle(now);
@@ -259,6 +279,26 @@ impl Membership {
         self.detector.me()
     }
 
+    /// Takes in this node's wall clock, and judges it.
+    fn read_clock(&mut self, now: Duration, unix_ms: u64) {
+        if now > self.reading.0 + Duration::from_millis(TOLERANCE_MS) {
+            // The node has stood still, or the monotonic time has leapt, by which the other clocks are measured.
+            (self.clocks, self.has_new_clocks) = (Clocks::default(), true);
+        } else {
+            let View { clocks, members, .. } = &self.shown;
+            let is_wrong = clocks.correction(now, unix_ms, members.len()).is_some();
+            self.reports.set_ill(now, Illness::Clock, is_wrong);
+        }
+        self.reading = (now, unix_ms);
+    }
+
+    /// A datagram of the detector, with what this node's wall clock shows.
+    fn dated(&self, now: Duration, data: &[u8]) -> Bytes {
+        let (read_at, unix_ms) = self.reading;
+        let unix_ms = unix_ms.saturating_add(now.saturating_sub(read_at).as_millis() as u64);
+        [&[SWIM][..], &unix_ms.to_le_bytes(), data].concat().into()
+    }
+
     fn hear(&mut self, now: Duration, from: NodeId, said: Said) {
         let view = self.detector.view();
         if view.get(from).is_some() && self.troubles.learn(now, view, &said.troubles) {
@@ -281,11 +321,11 @@ impl Membership {
 
     /// Moves the outputs of detector, reports and election to the outbox.
     fn settle(&mut self, now: Duration) {
-        let mut changed = false;
+        let mut changed = std::mem::take(&mut self.has_new_clocks);
         while let Some(output) = self.detector.poll_output() {
             let output = match output {
                 Output::Send { to, node, data } => {
-                    Output::Send { to, node, data: marked(SWIM, &data) }
+                    Output::Send { to, node, data: self.dated(now, &data) }
                 }
                 // `show` reports the view, with the reports of health.
                 Output::View(_) => {
@@ -332,6 +372,11 @@ impl Membership {
     fn show(&mut self, now: Duration) {
         let me = self.detector.me().id;
         let mut view = self.detector.view().clone();
+        self.clocks.retain(|node| view.get(node).is_some());
+        let mut clocks = self.clocks.clone();
+        clocks
+            .retain(|node| view.get(node).is_some_and(|member| member.state != MemberState::Down));
+        view.clocks = clocks;
         self.reports.overlay(now, me, &mut view);
         view.version = self.shown.version;
         if view == self.shown {

@@ -8,7 +8,7 @@ use cortado_protocol::client;
 use cortado_protocol::event::Happening;
 use cortado_protocol::health::Ill;
 
-use crate::Identity;
+use crate::{Clocks, Identity};
 
 /// The state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -57,6 +57,8 @@ pub struct View {
     pub members: Vec<Member>,
     /// For each member, the nodes that reported no working data link to it.
     pub unreached: BTreeMap<NodeId, Vec<NodeId>>,
+    /// The clocks of the other members that answer.
+    pub clocks: Clocks,
 }
 
 impl View {

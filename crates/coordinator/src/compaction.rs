@@ -83,12 +83,13 @@ impl Stream {
 
     /// Whether the compaction takes the next step, too. With one step for each round, it may archive rounds no faster
     /// than they come, and each retirement would wait longer than the last.
-    pub(super) fn compaction_keeps_turn(&self, log: &StreamLog, now: Duration) -> bool {
+    pub(super) fn compaction_keeps_turn(&self, facts: &Facts, log: &StreamLog) -> bool {
+        let due = |passed_ms| self.state.retires_before(log, &self.plan, (facts.now, passed_ms));
         let steps = self.state.compacting().map_or(0, |compacting| compacting.steps);
         steps > BURST
             && !steps.is_multiple_of(BURST)
-            && self.state.retires_before(log, &self.plan, now) > self.state.retired_ms()
-            && self.state.retirement_hold(log, &self.plan, now).is_none()
+            && facts.passed_ms().and_then(due) > self.state.retired_ms()
+            && self.state.retirement_hold(log, &self.plan, facts.now).is_none()
     }
 
     /// Moves the runs of the views out of the entries that go, and notes when nothing is left to do.

@@ -87,6 +87,8 @@ pub(super) struct Retiring {
     pub(super) before_ms: i64,
     /// The windows that end by this time are retired. It is no later than the promised one.
     pub(super) retired_ms: i64,
+    /// The time that a member's clock has to show before it promises that.
+    pub(super) due_ms: Option<i64>,
     /// Only publishers with this generation or a later one are accepted.
     pub(super) generation: u32,
     /// The latest time that a member had promised to another attempt.

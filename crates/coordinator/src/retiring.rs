@@ -36,7 +36,8 @@ impl Stream {
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
         if !retiring.asked.is_enough(facts) {
             let due = retiring.asked.due(facts).into_iter();
-            out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation });
+            let due_ms = retiring.due_ms;
+            out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation, due_ms });
             return false;
         }
         let lacks = retiring.lacks_entries(facts, job, &self.state);
@@ -70,7 +71,7 @@ impl Stream {
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.retired = Some(Box::new(left));
         Fence::raise(&mut batch, self.state.counted_outputs());
-        self.retire_views(log.stream(), &mut batch);
+        self.retire_views(log.stream(), &mut batch, facts.passed_ms());
         self.attach_late_times(&mut batch);
         self.write_batch(facts, job, batch);
         true
@@ -103,9 +104,11 @@ impl Stream {
                 true => due.unwrap_or(Floors::NOTHING_RETIRED.start),
                 false => before_ms,
             };
-            Retiring { before_ms, retired_ms, generation, ..Retiring::default() }
+            let due_ms =
+                due.zip(self.plan.least_kept_ms()).map(|(end, kept)| end.saturating_add(kept));
+            Retiring { before_ms, retired_ms, due_ms, generation, ..Retiring::default() }
         });
-        if ballot.is_none() {
+        if ballot.is_none() && !self.waits_for_clocks(facts, log.stream()) {
             self.retired_at = facts.now;
         }
     }
@@ -142,7 +145,14 @@ impl Stream {
             self.state.postpone_retirement();
             return None;
         }
-        self.state.next_retirement(log, &self.plan, facts.now)
+        self.state.next_retirement(log, &self.plan, (facts.now, facts.passed_ms()?))
+    }
+
+    /// Whether windows are old by this node's clock, and stay because the clocks of no majority are known to agree.
+    pub(super) fn waits_for_clocks(&self, facts: &Facts, log: &StreamLog) -> bool {
+        let own = (facts.now, facts.wall_ms.cast_signed());
+        facts.passed_ms().is_none()
+            && self.state.retires_before(log, &self.plan, own) > self.state.retired_ms()
     }
 
     /// Whether a ballot may pass the ends of kept windows. The rows of views claim [the last ballot](Self::row_ballot)

@@ -31,7 +31,8 @@ pub(super) fn live_status(
     let dispute = stream.comparison.undecided(facts, job);
     let waits_for = dispute.as_ref().map(|dispute| dispute.why.clone());
     let waits_for = waits_for.or_else(|| self::waits_for(facts, (log, stream), &status));
-    let stall = dispute.or_else(|| stall(facts, stream, &status, waits_for.as_deref()));
+    let stall =
+        dispute.or_else(|| stall(facts, (log.stream(), stream), &status, waits_for.as_deref()));
     let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
     let unlettered = status.publishers.iter().filter_map(|source| {
         let edge = source.publisher.edge();
@@ -52,7 +53,7 @@ pub(super) fn live_status(
 /// Why a stream does not advance, if it does not. `waits_for` is what it waits for now.
 fn stall(
     facts: &Facts,
-    stream: &Stream,
+    (log, stream): (&StreamLog, &Stream),
     status: &StreamStatus,
     waits_for: Option<&str>,
 ) -> Option<Stall> {
@@ -87,7 +88,8 @@ fn stall(
             format!("{name} sends events, and none is later than those before: check its clock");
         return Some(Stall { cause: StallCause::Watermark, for_ms: source.still_ms, why });
     }
-    let is_overdue = stream.retiring.is_some() && facts.now >= stream.retired_at + RETIRED_WITHIN;
+    let is_due = stream.retiring.is_some() || stream.waits_for_clocks(facts, log);
+    let is_overdue = is_due && facts.now >= stream.retired_at + RETIRED_WITHIN;
     let why = waits_for.unwrap_or("waits for outputs that other members hold");
     stall(StallCause::Retirement, stream.retired_at, why).filter(|_| is_overdue)
 }
@@ -253,10 +255,15 @@ fn waits_for(
     }
     let retiring = stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts));
     let open = retiring.map(|retiring| retiring.asked.open(facts)).unwrap_or_default();
-    if let Some(nodes) = names(facts.unreached().filter(|node| open.contains(node))) {
+    let lacks_clocks = stream.waits_for_clocks(facts, log.stream());
+    if let Some(nodes) = names(facts.unreached().filter(|node| lacks_clocks || open.contains(node)))
+    {
         return Some(format!(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"
         ));
+    }
+    if lacks_clocks {
+        return Some("keeps what is older than its time of retention until the clocks of most nodes agree: set them right".to_owned());
     }
     let for_slots =
         |round: &SlotRound| Wait::For(&format!("{} slots", round.open.len())).to_string();

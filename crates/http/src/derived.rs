@@ -8,8 +8,10 @@ use axum::http::header::CACHE_CONTROL;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::access::Token;
+use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::Role;
-use cortado_sdk::terms;
+use cortado_sdk::clock::Reading;
+use cortado_sdk::{Requests as _, terms};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -75,6 +77,8 @@ pub(crate) async fn derive(
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
     }
     let mut claim = claim_of(&text)?;
+    // A clock that is ahead would give the token a longer life.
+    site.inside()?.check_clock(Reading::now()).await.map_err(ClientError::from)?;
     let access = site.access()?;
     let revoked =
         || Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked, or has expired");

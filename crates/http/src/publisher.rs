@@ -12,6 +12,8 @@ use cortado_protocol::client::{
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
+use cortado_sdk::Requests as _;
+use cortado_sdk::clock::Reading;
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};
 use cortado_session::inside::Inside;
 use cortado_session::lock;
@@ -68,6 +70,10 @@ impl Port for StreamPort {
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
         self.inside.ask(ClientRequest::Stream(self.job, request)).await
+    }
+
+    async fn check_clock(&self, reading: Reading) -> Result<(), ClientError> {
+        Ok(self.inside.check_clock(reading).await?)
     }
 
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {

@@ -17,11 +17,13 @@ pub enum Illness {
     Links,
     /// Most other members have no working data link to it. They report that; the node itself does not.
     Unreached,
+    /// Its clock is far from those of an [agreeing majority](crate::time).
+    Clock,
 }
 
 impl Illness {
     /// All illnesses.
-    pub const ALL: [Self; 4] = [Self::Loop, Self::Disk, Self::Links, Self::Unreached];
+    pub const ALL: [Self; 5] = [Self::Loop, Self::Disk, Self::Links, Self::Unreached, Self::Clock];
 
     /// The illness as one word, as JSON has it.
     #[must_use]
@@ -31,7 +33,14 @@ impl Illness {
             Self::Disk => "disk",
             Self::Links => "links",
             Self::Unreached => "unreached",
+            Self::Clock => "clock",
         }
+    }
+
+    /// Whether a restart of the node may end the illness.
+    #[must_use]
+    pub const fn needs_restart(self) -> bool {
+        matches!(self, Self::Loop | Self::Disk | Self::Links | Self::Unreached)
     }
 }
 
@@ -55,6 +64,9 @@ impl fmt::Display for Ill {
             }
             Illness::Unreached => {
                 write!(f, "most other nodes have not reached its data port for {for_s} s")
+            }
+            Illness::Clock => {
+                write!(f, "its clock has been far from those of most nodes for {for_s} s")
             }
         }
     }

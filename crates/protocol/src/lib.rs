@@ -54,6 +54,7 @@ mod slot;
 pub mod stage;
 pub mod stream;
 pub mod table;
+pub mod time;
 pub mod topology;
 pub mod version;
 pub mod view;

@@ -306,6 +306,9 @@ pub enum PeerMessage {
         before_ms: i64,
         /// From then on, the receiver accepts only publishers with this generation or a later one.
         generation: u32,
+        /// The time from which these windows are older than the stream keeps them. A receiver whose clock has not reached it
+        /// promises nothing. `None` if nothing retires, or if the sender passes on what it has promised itself.
+        due_ms: Option<i64>,
     },
     /// Answer to [`PeerMessage::Retire`]. The tail has the requested time if the receiver had
     /// not promised as much before.

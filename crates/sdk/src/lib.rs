@@ -16,6 +16,7 @@
 pub mod ambient;
 mod causes;
 mod chunks;
+pub mod clock;
 mod error;
 mod progress;
 pub mod publisher;

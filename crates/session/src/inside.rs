@@ -13,6 +13,8 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
+pub use cortado_sdk::clock::ClockCheck;
+use cortado_sdk::clock::Reading;
 use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Error, NoAnswer, requests};
 use futures_util::future::BoxFuture;
@@ -49,6 +51,9 @@ pub trait Node: Send + Sync {
         header: BatchHeader,
         payload: Bytes,
     ) -> Answer<'_, BatchOutcome>;
+
+    /// What checks this process's clock, if that is the node's.
+    fn clock_check(&self) -> Option<&ClockCheck>;
 }
 
 /// Sends requests to the node in this process, in one caller's name.
@@ -59,24 +64,21 @@ pub struct Inside {
     /// See [`Requests::sender`].
     sender: Caller,
     patience: Duration,
+    /// Whether it stores times of this process's clock.
+    dates: bool,
 }
 
 impl Inside {
     /// A client that asks as `caller`.
     #[must_use]
     pub fn new(node: Arc<dyn Node>, caller: Caller) -> Self {
-        Self { node, sender: caller.clone(), caller, patience: PATIENCE }
+        Self { node, sender: caller.clone(), caller, patience: PATIENCE, dates: true }
     }
 
     /// A client of the same node that asks as `caller`.
     #[must_use]
     pub fn acting_as(&self, caller: Caller) -> Self {
-        Self {
-            node: Arc::clone(&self.node),
-            sender: caller.clone(),
-            caller,
-            patience: self.patience,
-        }
+        Self { node: Arc::clone(&self.node), sender: caller.clone(), caller, ..*self }
     }
 
     /// The same client for a [`Session`], which checks the rights of a caller with a name. Nothing else may use it.
@@ -143,6 +145,15 @@ impl Requests for Inside {
     fn patience(&self) -> Duration {
         self.patience
     }
+
+    fn check_clock(&self, reading: Reading) -> Reply<'_, ()> {
+        Box::pin(async move {
+            match self.node.clock_check().filter(|_| self.dates) {
+                Some(check) => check.check(self, reading).await,
+                None => Ok(()),
+            }
+        })
+    }
 }
 
 impl Port for Inside {
@@ -186,6 +197,8 @@ pub fn run<T>(
     folder: &Path,
     work: impl AsyncFnOnce(Session) -> T,
 ) -> io::Result<T> {
+    // It only moves rows, which must go on at a node with a wrong clock.
+    let inside = Inside { dates: false, ..inside };
     let options = Options { memory: MEMORY, temporary: folder.to_owned(), ..Options::default() };
     let session = Session::new(Arc::new(inside), Arc::new(OwnFiles), Arc::default(), options);
     Ok(Builder::new_current_thread().enable_time().build()?.block_on(work(session)))

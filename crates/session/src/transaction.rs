@@ -27,9 +27,11 @@ use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::stream::StreamStatus;
+use cortado_protocol::time::ClusterTime;
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
+use cortado_sdk::clock::{Reading, cluster_time};
 
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
@@ -77,8 +79,8 @@ pub(crate) struct Transaction {
     busy: BTreeMap<JobId, NamedStream>,
     /// Whether commits have spoiled an earlier standstill.
     is_restless: bool,
-    /// The value of `now()`, since the Unix epoch.
-    now: Duration,
+    /// The value of `now()`.
+    now: Reading,
     /// That of the caller's derived token.
     pub(crate) subject: Option<String>,
     sight: Sight,
@@ -101,7 +103,7 @@ struct Sight {
 
 impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
-        let (kept, blocks, temporary, private, catalog, events, now) = Default::default();
+        let (kept, blocks, temporary, private, catalog, events) = Default::default();
         let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
         Self {
             subject: None,
@@ -125,7 +127,7 @@ impl Transaction {
             private,
             catalog,
             events,
-            now,
+            now: Reading::now(),
         }
     }
 
@@ -133,11 +135,30 @@ impl Transaction {
     pub(crate) fn begin_next(&mut self) {
         self.end();
         (self.contended, self.is_restless) = Default::default();
-        self.now = terms::now();
+        self.now = Reading::now();
     }
 
     pub(crate) const fn now(&self) -> Duration {
-        self.now
+        self.now.shown
+    }
+
+    /// The time of the cluster, or that of this process if it has none.
+    pub(crate) async fn time(&mut self) -> Result<ClusterTime, Error> {
+        match self.port() {
+            Some(port) => cluster_time(&*port).await,
+            None => Ok(ClusterTime::of(terms::now().as_millis() as u64, [], 1)),
+        }
+    }
+
+    /// The time since the Unix epoch by which things may expire: this process's clock and the cluster's have passed it.
+    pub(crate) async fn passed(&mut self) -> Result<Duration, Error> {
+        Ok(Duration::from_millis(self.time().await?.passed_ms().unwrap_or(0)).min(terms::now()))
+    }
+
+    /// Fails if its times come from the clock of a node that is far from the others.
+    pub(crate) async fn check_clock(&mut self) -> Result<(), Error> {
+        let now = self.now;
+        self.remote()?.port.check_clock(now).await
     }
 
     /// Forgets what an earlier statement has seen of the cluster.

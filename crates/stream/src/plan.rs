@@ -457,6 +457,13 @@ impl StreamPlan {
         Some(start_of(watermark_ms.saturating_sub(self.0.retention_ms?), step))
     }
 
+    /// For how long after its end a window is kept in any case, in milliseconds; `None` without a retention.
+    #[must_use]
+    pub fn least_kept_ms(&self) -> Option<i64> {
+        let retention_ms = self.0.retention_ms?;
+        Some(self.0.retention_bytes.map_or(retention_ms, |_| retention_ms.min(self.0.shortest_ms)))
+    }
+
     /// How many bytes of events are kept, if the plan says that.
     #[must_use]
     pub fn retention_bytes(&self) -> Option<u64> {

@@ -45,7 +45,7 @@ impl Profile {
             // never heal.
             remove_down_after: None,
             // One byte marks the kind of datagram.
-            max_packet_size: count(GOSSIP_BYTES - 1),
+            max_packet_size: count(GOSSIP_BYTES - 1 - size_of::<u64>()),
             notify_down_members: true,
             periodic_announce: every(10_000, 1),
             periodic_announce_to_down_members: every(1_000, 3),

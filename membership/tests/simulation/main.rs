@@ -217,6 +217,28 @@ fn a_restarted_node_is_back_at_once_whatever_its_clock_says() {
     }
 }
 
+#[test]
+fn only_a_node_whose_clock_is_far_from_an_agreeing_majority_is_ill() {
+    let ill = |world: &World| {
+        let views = world.nodes.iter().filter_map(|node| Some(node.member.as_ref()?.view()));
+        Vec::from_iter(views.map(|view| view.reachable().len() - view.live().len()))
+    };
+    for seed in 0..24 {
+        let _run = Run(seed, "only_a_node_whose_clock_is_far_from_an_agreeing_majority_is_ill");
+        let count = 1 + seed as usize % 6;
+        let mut world = joined(seed, count, Profile::Lan, ms(300));
+        world.nodes[0].skew_ms = [200 * 86_400_000, -300_000, 45_000, -20_000][seed as usize / 6];
+        world.run_for(ms(5_000));
+        let is_ill = count > 2 && world.nodes[0].skew_ms.abs() > 30_000;
+        assert_eq!(ill(&world), vec![usize::from(is_ill); count]);
+        let first = world.nodes[0].id;
+        assert_eq!(world.member(count - 1).view().live().contains(&first), !is_ill);
+        world.nodes[0].skew_ms = 0;
+        world.run_for(ms(6_000));
+        assert_eq!(ill(&world), vec![0; count]);
+    }
+}
+
 /// The other nodes know each by a generation that is in the future for the other blank node.
 #[test]
 fn two_blank_nodes_whose_clocks_are_days_behind_see_each_other() {

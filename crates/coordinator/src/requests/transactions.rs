@@ -123,8 +123,7 @@ fn is_time(at_ms: i64) -> bool {
 
 /// Checks what a mapper checks of other batches. Corrections need no room, since a `DELETE` makes some.
 fn admit(facts: &Facts, stream: &Stream, events: &StoredEvents) -> Result<(), ClientError> {
-    let (ahead_ms, allowed_ms) =
-        (events.sent_at_ms.saturating_sub_unsigned(facts.wall_ms), stream.plan.skew_ms());
+    let allowed_ms = stream.plan.skew_ms();
     match &stream.gate.held {
         _ if stream.set > Some(events.schema_set) => Err(ClientError::conflict(
             SqlState::SERIALIZATION.with("the stream was altered; nothing was stored"),
@@ -134,9 +133,11 @@ fn admit(facts: &Facts, stream: &Stream, events: &StoredEvents) -> Result<(), Cl
             BatchOutcome::HELD,
             held.why
         ))),
-        _ if ahead_ms > allowed_ms => Err(ClientError::bad_input(format!(
-            "the session's clock is {ahead_ms} ms ahead of the stream's, and {allowed_ms} ms are allowed: set it right; nothing was stored"
-        ))),
-        _ => Ok(()),
+        _ => match facts.too_far_ahead(events.sent_at_ms, allowed_ms)? {
+            Some(ahead_ms) => Err(ClientError::bad_input(format!(
+                "the session's clock is {ahead_ms} ms ahead of the cluster's, and {allowed_ms} ms are allowed: set it right; nothing was stored"
+            ))),
+            None => Ok(()),
+        },
     }
 }

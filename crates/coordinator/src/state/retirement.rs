@@ -95,16 +95,17 @@ impl State {
     }
 
     /// Windows that end by this time have to be retired now, by the watermark. When all publishers are
-    /// silent or have ended, the watermark is that of the last one.
+    /// silent or have ended, the watermark is that of the last one. A clock that is ahead may have moved it, so it counts only
+    /// up to the time that has passed in the cluster.
     pub(crate) fn retires_before(
         &self,
         log: &StreamLog,
         plan: &StreamPlan,
-        now: Duration,
+        (now, passed_ms): (Duration, i64),
     ) -> Option<i64> {
         let watermark = self.watermark(log, plan, now)?;
         let reached = self.reached_ms(log, false).or_else(|| self.reached_ms(log, true))?;
-        let at = watermark.min(reached);
+        let at = watermark.min(reached).min(passed_ms);
         // The ballots of a stream with windows must not pass the end of a kept one, so that is retired ahead of its step.
         let is_at_end = |last: i64| plan.last_end_by(last.saturating_add(1)) > last;
         let lacks_ballots = !plan.has_columns() && self.retired_ms().is_some_and(is_at_end);
@@ -168,10 +169,10 @@ impl State {
         &mut self,
         log: &StreamLog,
         plan: &StreamPlan,
-        now: Duration,
+        times: (Duration, i64),
     ) -> Option<i64> {
         let gone = self.retired_ms();
-        let Some(latest_ms) = self.retires_before(log, plan, now).filter(|at| Some(*at) > gone)
+        let Some(latest_ms) = self.retires_before(log, plan, times).filter(|at| Some(*at) > gone)
         else {
             self.due = None;
             return None;

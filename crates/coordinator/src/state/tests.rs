@@ -210,7 +210,7 @@ fn the_oldest_windows_go_when_events_have_more_bytes_than_are_kept() {
             state.read((seconds(1), false), &plan, briefs.collect(), None);
         }
         let kept = state.kept_bytes();
-        (kept, state.retires_before(&log, &plan, seconds(1)))
+        (kept, state.retires_before(&log, &plan, (seconds(1), i64::MAX)))
     };
     let by_time = (4_000, Some(-41_000));
     assert_eq!(due("retention = '60s'"), (4_000, Some(-42_000)), "an eighth is 7 s");
@@ -255,7 +255,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     let reasons = Reasons::from([(Reason::Schema, 1)]);
     briefs.push(Brief { dead: 1, reasons, ..brief(&a, 20, 3_000, 19_000) });
     state.read((seconds(1), false), &plan, briefs[20..].to_vec(), None);
-    let before_ms = state.retires_before(&log, &plan, seconds(1)).unwrap();
+    let before_ms = state.retires_before(&log, &plan, (seconds(1), i64::MAX)).unwrap();
     assert_eq!(before_ms, 11_000);
     let frozen = state.next_round(&plan, Some(19_000), Some(before_ms)).unwrap();
     assert!(frozen.wanted.windows.is_empty(), "only a dead letter can be published");

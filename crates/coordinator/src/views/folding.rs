@@ -63,8 +63,10 @@ impl Maintenance<'_> {
             || self.stream.pace.presses(&cut)
             || self.stream.queries.need_fold(folded, &cut);
         (is_due && self.may_pass_target()).then(|| {
-            // Silent publishers close no window that is still running. This node's clock may be behind theirs.
-            let clock_ms = state.clock_ms(now).max(Some(self.facts.wall_ms as i64));
+            // Silent publishers close no window that is still running. The cluster's time may be behind theirs, by the skew.
+            let earliest_ms = self.facts.time().earliest_ms.cast_signed();
+            let allowed_ms = earliest_ms.saturating_add(self.stream.plan.skew_ms());
+            let clock_ms = state.clock_ms(now).min(Some(allowed_ms)).max(Some(earliest_ms));
             let watermark = state.watermark(self.log, &self.stream.plan, now);
             Target { cut, closing_ms: watermark.min(clock_ms) }
         })

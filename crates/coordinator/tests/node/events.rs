@@ -54,7 +54,7 @@ fn a_publisher_whose_clock_is_ahead_is_refused_and_one_whose_clock_is_behind_is_
     stream.tell(StreamRequest::Open(publisher));
     let refusal = stream.refusal(0, NOW_MS + MINUTE_MS + 1).expect("it is refused");
     assert!(
-        refusal.contains("60001 ms ahead of this node's, and 60000 ms are allowed"),
+        refusal.contains("60001 ms ahead of the cluster's, and 60000 ms are allowed"),
         "{refusal}"
     );
     assert!(refusal.contains("set it right"), "{refusal}");

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use cortado_membership::{Member, MemberState, View, ring};
+use cortado_membership::{Clocks, Member, MemberState, View, ring};
 use cortado_protocol::client::MemberView;
 use cortado_protocol::topology::{Zones, in_turns};
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet};
@@ -31,6 +31,8 @@ pub struct Members {
     pub ill: Vec<NodeId>,
     /// For each member, the nodes that report that they do not reach it.
     pub unreached: BTreeMap<NodeId, Vec<NodeId>>,
+    /// The clocks of the other members that answer.
+    pub clocks: Clocks,
 }
 
 impl Members {
@@ -45,6 +47,7 @@ impl Members {
             known: vec![me],
             ill: Vec::new(),
             unreached: BTreeMap::new(),
+            clocks: Clocks::default(),
         }
     }
 
@@ -73,6 +76,7 @@ impl Members {
             known: view.members.iter().map(|member| member.identity.id).collect(),
             ill: ill.map(|member| member.identity.id).collect(),
             unreached: view.unreached.clone(),
+            clocks: view.clocks.clone(),
         }
     }
 

@@ -106,8 +106,8 @@ impl KeptResults {
             return over;
         }
         self.look_at = facts.now + LOOK_EVERY;
-        let since =
-            Duration::from_millis(facts.wall_ms).saturating_sub(facts.config.job_ttl).as_secs();
+        let passed = Duration::from_millis(facts.time().passed_ms().unwrap_or(0));
+        let since = passed.saturating_sub(facts.config.job_ttl).as_secs();
         let has_outcome = |job| {
             EntryKey::of_kept(job)
                 .iter()
@@ -138,7 +138,7 @@ impl KeptResults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{facts_of, spec_of};
+    use crate::testing::{facts_of, hear_clocks, spec_of};
 
     #[test]
     fn a_query_that_is_submitted_twice_has_the_same_chunks() {
@@ -164,6 +164,9 @@ mod tests {
         add(EntryKey { number: 0, ..EntryKey::of_kept(query)[0] }, 1, 0);
         assert_eq!(kept.take_over(&facts), [1, 2].map(JobId).into());
         (facts.now, facts.wall_ms) = (LOOK_EVERY, facts.config.job_ttl.as_millis() as u64 + 4_000);
+        assert_eq!(kept.take_over(&facts), [].into(), "one clock of three ends nothing");
+        facts.now += LOOK_EVERY;
+        hear_clocks(&mut facts, &["b"]);
         assert_eq!(kept.take_over(&facts), [JobId(0), JobId(3), query].into());
     }
 }

@@ -109,8 +109,8 @@ impl Core {
             PeerMessage::Compared { job, round, holdings } => {
                 self.tell_streams(Event::Compared { from, job, round, holdings });
             }
-            PeerMessage::Retire { job, before_ms, generation } => {
-                self.on_retire(from, job, (before_ms, generation));
+            PeerMessage::Retire { job, before_ms, generation, due_ms } => {
+                self.on_retire(from, job, (before_ms, generation), due_ms);
             }
             PeerMessage::Retiring { job, before_ms, generation, outputs, publishers } => {
                 let granted_ms = frame::from_postcard(&tail).ok();

@@ -23,14 +23,16 @@ const LEASED: Duration = Duration::from_secs(600);
 
 impl Core {
     /// A coordinator wants windows to get no more revisions. This node stores none from now on, and
-    /// answers once its promise is on disk.
+    /// answers once its promise is on disk. It promises nothing that is not due by its own clock; the coordinator asks again.
     pub(super) fn on_retire(
         &mut self,
         from: NodeId,
         job: JobId,
         (before_ms, generation): (i64, u32),
+        due_ms: Option<i64>,
     ) {
-        if self.notices(from, job).forgotten() {
+        let is_early = due_ms.is_some_and(|due_ms| due_ms > self.facts.wall_ms.cast_signed());
+        if self.notices(from, job).forgotten() || is_early {
             return;
         }
         if self.facts.retention.floors(job).is_some_and(|floors| floors.before_ms >= before_ms) {

@@ -18,6 +18,10 @@
 //!  │ Retired {floors} ─────────────────▶ │ write the floors down, drop what is below them
 //! ```
 //!
+//! The watermark says which windows are old, but a clock that is ahead can move it. So the coordinator retires nothing that is
+//! young by the [time of the cluster](cortado_protocol::time), and its request names the time at which the windows are due. Each
+//! member checks that against its own clock, so the clocks of a quorum have passed it.
+//!
 //! Publishers are dropped, too, once they have ended and nothing of them is kept. Their names are forgotten
 //! then, so an old batch of a dropped publisher must not count for a new publisher with the same name.
 //! Therefore each edge contains its generation, and the floors name all edges of earlier generations that are
@@ -117,7 +121,7 @@ impl Retention {
     /// Asks another node to promise the same about the stream's windows, if anything was promised.
     pub(crate) fn request(&self, job: JobId) -> Option<PeerMessage> {
         let before_ms = self.promised(job)?;
-        Some(PeerMessage::Retire { job, before_ms, generation: self.generation(job) })
+        Some(PeerMessage::Retire { job, before_ms, generation: self.generation(job), due_ms: None })
     }
 
     /// A node has asked for a time that was not promised before.

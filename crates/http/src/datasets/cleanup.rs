@@ -1,12 +1,14 @@
 //! Cleanup: the work on datasets that no request causes.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::JobId;
 use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::clock::cluster_time;
 use cortado_session::inside::Inside;
 
 use super::disk::on_disk;
@@ -41,21 +43,46 @@ pub(crate) async fn clean_up(datasets: Arc<Datasets>, inside: Inside, abandoned:
         let sending = Sending::new(inside, job, dataset.path.clone(), &datasets.reads);
         tokio::spawn(sending.run(dataset));
     }
+    let root = datasets.root.clone();
+    let mut seen = on_disk(move || look(&root, &Seen::new(), None)).await.unwrap_or_default();
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        let root = datasets.root.clone();
-        if let Err(error) = on_disk(move || forget_old(&root)).await {
-            tracing::warn!(?error, "old datasets can't be deleted");
+        let passed = cluster_time(&inside).await.ok().and_then(|time| time.passed_ms());
+        let passed = passed.map(|unix_ms| UNIX_EPOCH + Duration::from_millis(unix_ms));
+        let (root, before) = (datasets.root.clone(), seen.clone());
+        let forget = move || {
+            let seen = look(&root, &before, Some(Instant::now()))?;
+            passed.map_or(Ok(()), |passed| forget_old(&root, &seen, passed)).map(|()| seen)
+        };
+        match on_disk(forget).await {
+            Ok(now) => seen = now,
+            Err(error) => tracing::warn!(?error, "old datasets can't be deleted"),
         }
     }
 }
 
-/// Deletes datasets that did not change for long and that no job reads.
-fn forget_old(root: &Path) -> io::Result<()> {
-    for (owner, dataset) in folder::all(root)? {
+/// For each dataset, the time of its last change, and when this process noticed that change; `None` if it was earlier.
+type Seen = BTreeMap<PathBuf, (SystemTime, Option<Instant>)>;
+
+/// Notes which datasets have changed since the last look.
+fn look(root: &Path, before: &Seen, now: Option<Instant>) -> io::Result<Seen> {
+    let mut seen = Seen::new();
+    for (_, dataset) in folder::all(root)? {
         let (_, changed) = dataset.files()?;
-        let age = SystemTime::now().duration_since(changed).unwrap_or_default();
-        if age > KEPT && dataset.jobs()?.is_empty() {
+        let known = before.get(&dataset.path).filter(|(known, _)| *known == changed);
+        seen.insert(dataset.path.clone(), known.copied().unwrap_or((changed, now)));
+    }
+    Ok(seen)
+}
+
+/// Deletes datasets that did not change for long and that no job reads. This node's clock has dated their files, and may have
+/// been behind. So a change that this process has seen also has to be old by the monotonic time.
+fn forget_old(root: &Path, seen: &Seen, passed: SystemTime) -> io::Result<()> {
+    for (owner, dataset) in folder::all(root)? {
+        let is_old = seen.get(&dataset.path).is_some_and(|(changed, noticed)| {
+            *changed + KEPT < passed && noticed.is_none_or(|at| at.elapsed() > KEPT)
+        });
+        if is_old && dataset.jobs()?.is_empty() {
             std::fs::remove_dir_all(&dataset.path)?;
             tracing::info!(owner, dataset = dataset.name, "deleted: nobody has used it for a day");
         }

@@ -130,6 +130,10 @@ impl Requests for SessionPort {
     fn patience(&self) -> Duration {
         self.inside.patience()
     }
+
+    fn check_clock(&self, reading: cortado_sdk::clock::Reading) -> Reply<'_, ()> {
+        self.inside.check_clock(reading)
+    }
 }
 
 impl Port for SessionPort {

@@ -13,6 +13,7 @@ use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::time::Instant;
 use tokio::time::timeout;
 
+use crate::clock::Reading;
 use crate::publisher::events::{Events, Line};
 use crate::publisher::generation::{NotOpened, Opened, await_seal, open_next, stopped};
 use crate::publisher::header::{Stamp, now_ms};
@@ -259,6 +260,7 @@ impl<P: Port> Live<P> {
     pub async fn preview(&mut self, batches: &[Events]) -> Result<Stored, ClientError> {
         self.sent_at = Instant::now();
         self.look_for(batches).await?;
+        self.port.check_clock(Reading::now()).await?;
         let open = self.take_generation().await?;
         let stored = self.next_of(&open, now_ms());
         self.open = Some(open);
@@ -299,7 +301,13 @@ impl<P: Port> Live<P> {
         let payload = Bytes::copy_from_slice(events.payload());
         loop {
             let open = self.take_generation().await?;
-            let (number, sent_at_ms) = (open.next, date_ms.unwrap_or_else(now_ms));
+            let reading = Reading::now();
+            if let Err(error) = self.port.check_clock(reading).await {
+                self.open = Some(open);
+                return Err(error);
+            }
+            let (number, sent_at_ms) =
+                (open.next, date_ms.unwrap_or(reading.shown.as_millis() as i64));
             let mut watermark =
                 self.watermark.clone().with(events, sent_at_ms, &open.schemas).await?;
             // A producer whose clock is ahead must not close the windows of the present.

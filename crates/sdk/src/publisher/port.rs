@@ -9,6 +9,8 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{StreamRequest, StreamResponse, StreamStatus};
 use tokio::time::Instant;
 
+use crate::clock::Reading;
+
 /// Pause between two attempts.
 pub(crate) const PAUSE: Duration = Duration::from_millis(100);
 
@@ -33,6 +35,14 @@ pub trait Port: Sync {
         header: BatchHeader,
         payload: Bytes,
     ) -> impl Future<Output = Result<Outcome, ClientError>> + Send;
+
+    /// Like [`Requests::check_clock`](crate::Requests::check_clock).
+    fn check_clock(
+        &self,
+        _reading: Reading,
+    ) -> impl Future<Output = Result<(), ClientError>> + Send {
+        async { Ok(()) }
+    }
 
     /// Tells the user why the publisher waits.
     fn waits(&self, _reason: &str) {}

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::driver::{Driver, Note, Sent};
 use super::port::Port;
 use super::source::{Read, reads_from};
+use crate::clock::Reading;
 use crate::publisher::{self, Outcome, refused_batch};
 use crate::{Error, Observer, Progress};
 
@@ -69,6 +70,10 @@ impl publisher::Port for PublisherPort<'_> {
 
     async fn ask(&self, request: StreamRequest) -> Result<(ClientResponse, Bytes), ClientError> {
         Ok(self.port.ask(ClientRequest::Stream(self.job, request)).await?)
+    }
+
+    async fn check_clock(&self, reading: Reading) -> Result<(), ClientError> {
+        Ok(self.port.check_clock(reading).await?)
     }
 
     async fn send(&self, header: BatchHeader, payload: Bytes) -> Result<Outcome, ClientError> {

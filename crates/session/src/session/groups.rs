@@ -168,6 +168,8 @@ impl Session {
                 return Ok(Next::Alone);
             }
         };
+        // The leader checks only its own time.
+        self.txn.check_clock().await?;
         let keys = self.txn.changed_keys();
         if matches!(subject, Subject::Names(_)) && self.txn.remote()?.catalog.is_contended(&keys) {
             return Ok(Next::Queue(keys));

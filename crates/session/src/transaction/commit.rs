@@ -115,6 +115,7 @@ impl Transaction {
 
     /// Puts its parts and its events on W disks. Returns the commit that lists them.
     pub(super) async fn store(&mut self) -> Result<(catalog::Transaction, Appended), Error> {
+        self.check_clock().await?;
         let (mut whole, port) = (self.catalog().await?.commit(), self.remote()?.port.clone());
         let added =
             whole.commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();

@@ -11,7 +11,7 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
-use cortado_session::inside::{Answer, Node};
+use cortado_session::inside::{Answer, ClockCheck, Node};
 use cortado_session::lock;
 use tokio::sync::oneshot;
 
@@ -28,6 +28,7 @@ const REQUEST_BYTES: usize = 64 << 10;
 pub struct InsideGate {
     shared: Arc<Shared>,
     gate: Gate,
+    clock: ClockCheck,
 }
 
 impl Node for InsideGate {
@@ -62,11 +63,19 @@ impl Node for InsideGate {
             self.report(ticket, waiting, event, answered).await
         })
     }
+
+    fn clock_check(&self) -> Option<&ClockCheck> {
+        Some(&self.clock)
+    }
 }
 
 impl InsideGate {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, gate: Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES) }
+        Self {
+            shared,
+            gate: Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES),
+            clock: ClockCheck::default(),
+        }
     }
 
     /// Requests under way, and how many may be.

@@ -16,7 +16,7 @@ use super::generation_writer::GenerationWriter;
 use super::links::{Arrival, Links};
 use super::seeds;
 use super::types::{Command, GossipConfig, GossipError, Memory, Refused};
-use crate::system::clock::unix_ms;
+use crate::system::clock::{origin, unix_ms};
 use crate::telemetry::history::History;
 
 /// Time limit for sending the announcement of a departure.
@@ -68,12 +68,12 @@ impl Driver {
         }
         // Seeds that are addresses are usable from the beginning.
         let addresses: Vec<_> = config.seeds.iter().filter_map(|seed| seed.parse().ok()).collect();
-        let started = Instant::now();
+        let started = origin();
         let membership = Membership::new(
             DetectorConfig { profile: config.profile, seed: config.seed, seeds: addresses.clone() },
             me,
             config.known,
-            Duration::ZERO,
+            started.elapsed(),
             unix_ms(),
         );
         let (found, seeds) = watch::channel(addresses);

@@ -90,10 +90,10 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
     .into_iter()
     .chain(of_catalog.map(ClientRequest::Catalog))
-    .chain([ClientRequest::Session])
+    .chain([ClientRequest::Session, ClientRequest::Time])
 }
 
-pub(super) fn responses() -> [ClientResponse; 4] {
+pub(super) fn responses() -> [ClientResponse; 5] {
     let outboxes = [(
         JobId(1),
         OutboxStatus {
@@ -112,6 +112,7 @@ pub(super) fn responses() -> [ClientResponse; 4] {
             is_partial: true,
         }),
         ClientResponse::Notes(NotePage { notes: vec![(3, note())], moved_at: 2 }),
+        ClientResponse::Time(cortado_protocol::time::ClusterTime::of(7, [9], 3)),
         ClientResponse::Decided(Verdict::Stale, 2),
         ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], repeats: 3 })),
     ]

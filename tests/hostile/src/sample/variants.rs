@@ -89,7 +89,7 @@ fn happenings() -> impl Iterator<Item = Happening> {
         Happening::Disturbed { what: Disturbance::DiskFull, for_ms: 10_000 },
         Happening::Healed,
     ];
-    let illnesses = [Illness::Loop, Illness::Disk, Illness::Links, Illness::Unreached];
+    let illnesses = Illness::ALL;
     let ill = |illness| Happening::MemberIll { node, ill: Ill { illness, for_s: 300 } };
     all.into_iter().chain(illnesses.map(ill))
 }

@@ -10,7 +10,7 @@ use cortado_protocol::client::{
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, EntryKey, JobId};
-use cortado_session::inside::{Answer, Node};
+use cortado_session::inside::{Answer, ClockCheck, Node};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -97,6 +97,11 @@ impl Connection {
 }
 
 impl Node for Connection {
+    /// Its process has the world's clock, not the node's.
+    fn clock_check(&self) -> Option<&ClockCheck> {
+        None
+    }
+
     fn ask(&self, caller: Caller, request: ClientRequest) -> Answer<'_, (ClientResponse, Bytes)> {
         Box::pin(async move {
             match self.call(caller, Message::Request(request.into())).await? {

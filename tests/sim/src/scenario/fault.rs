@@ -17,7 +17,7 @@ pub enum Fault {
     FullDisk,
     /// A sync fails, and with it the process.
     FailSync,
-    /// A node's wall clock jumps, for a while or for good.
+    /// A node's wall clock jumps, and is set right later.
     ClockJump,
     /// A node hands over, leaves, and comes back later.
     Drain,

@@ -36,9 +36,12 @@ impl Scenario {
         }
     }
 
-    /// What the simulator runs for a seed: an outage, or the drawn scenario, perhaps in zones.
+    /// What the simulator runs for a seed: a wrong clock, an outage, or the drawn scenario, perhaps in zones.
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
+        if seed % 19 == 7 {
+            return Self::with_wrong_clock(seed);
+        }
         let drawn = Self::drawn(seed);
         let drawn = match seed % 7 {
             5 | 6 => drawn.with_phases_struck(seed),

@@ -78,7 +78,11 @@ fn after_a_promise_a_member_refuses_revisions_of_old_windows_and_reports_its_bat
     bench.sent.clear();
     bench.hear_with("b", 1, PeerMessage::Store, opening(0));
     bench.sent.clear();
-    bench.hear("b", 2, PeerMessage::Retire { job: JOB, before_ms: 20_000, generation: 3 });
+    bench.hear(
+        "b",
+        2,
+        PeerMessage::Retire { job: JOB, before_ms: 20_000, generation: 3, due_ms: None },
+    );
     assert!(said(&mut bench).is_empty(), "the promise is not on disk yet");
     save(&mut bench);
     let told = PeerMessage::Retiring {
@@ -96,13 +100,33 @@ fn after_a_promise_a_member_refuses_revisions_of_old_windows_and_reports_its_bat
     assert_eq!(refusals(&mut bench), [NotStored::Retired]);
     assert_eq!(bench.appends.len(), 4);
     // An earlier time takes nothing back.
-    bench.hear("b", 6, PeerMessage::Retire { job: JOB, before_ms: 5_000, generation: 1 });
+    bench.hear(
+        "b",
+        6,
+        PeerMessage::Retire { job: JOB, before_ms: 5_000, generation: 1, due_ms: None },
+    );
     save(&mut bench);
     let before = |message: &PeerMessage| match message {
         PeerMessage::Retiring { before_ms, generation, .. } => Some((*before_ms, *generation)),
         _ => None,
     };
     assert_eq!(said(&mut bench).iter().find_map(before), Some((20_000, 3)));
+}
+
+#[test]
+fn a_member_promises_nothing_that_is_not_due_by_its_own_clock() {
+    let mut bench = Bench::new(1);
+    let own_ms = bench.core.facts.wall_ms.cast_signed();
+    let retire = |due_ms| PeerMessage::Retire {
+        job: JOB,
+        before_ms: 20_000,
+        generation: 3,
+        due_ms: Some(due_ms),
+    };
+    bench.hear("b", 0, retire(own_ms + 1));
+    assert_eq!(bench.core.facts.retention.promised(JOB), None);
+    bench.hear("b", 1, retire(own_ms));
+    assert_eq!(bench.core.facts.retention.promised(JOB), Some(20_000));
 }
 
 /// Seed 100212981: a node that had just joined coordinated the stream, and accepted a publisher with
@@ -112,7 +136,7 @@ fn a_peer_that_fetches_the_job_log_receives_the_promises_first() {
     let mut bench = Bench::new(1);
     bench.hear_with("b", 0, PeerMessage::Store, opening(2));
     bench.sync();
-    let retire = PeerMessage::Retire { job: JOB, before_ms: 20_000, generation: 3 };
+    let retire = PeerMessage::Retire { job: JOB, before_ms: 20_000, generation: 3, due_ms: None };
     let freeze = PeerMessage::Freeze { job: JOB, edge: publisher(), from: 0, round: 0 };
     bench.hear("b", 1, retire.clone());
     bench.hear("b", 2, freeze.clone());

@@ -434,7 +434,7 @@ fn owners_receive_the_promise_about_old_windows_once() {
     bench.facts.retention.promise(JOB, 7, 1);
     let told = |bench: &mut Bench| {
         let is_promise = |message: &PeerMessage| {
-            matches!(message, PeerMessage::Retire { job: JOB, before_ms: 7, generation: 1 })
+            matches!(message, PeerMessage::Retire { job: JOB, before_ms: 7, generation: 1, .. })
         };
         bench.sent().filter(|(_, message)| is_promise(message)).count()
     };

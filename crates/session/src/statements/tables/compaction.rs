@@ -155,7 +155,8 @@ pub(super) async fn merge_parts(
     table: &mut Table,
     parts: &[Part],
 ) -> Result<JobId, Error> {
-    let written = run.aside().write(table, table.merge(parts, &kept_of(table))).await?;
+    let kept = kept_of(run, table).await?;
+    let written = run.aside().write(table, table.merge(parts, &kept)).await?;
     table.replace(parts, [written.rows, written.mask]);
     Ok(written.rows.id)
 }
