@@ -51,8 +51,8 @@ groups:
           summary: '{{ $labels.member }} is ill: {{ $labels.illness }}'
           description: >-
             It answers membership datagrams but can do no work; other nodes have its roles. Check its processor
-            and log (loop), its disk (disk), or whether UDP passes to and from its peer port (links). The
-            supervisor restarts it after 30 s if it can.
+            and log (loop), its disk (disk), whether UDP passes to and from its peer port (links), or its clock
+            (clock). The supervisor restarts it after 30 s if it can, unless the cause is the clock.
 
       - alert: CortadoRefillTakesLong
         # Raise `for` if your nodes need longer to copy a whole disk.

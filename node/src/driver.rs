@@ -28,7 +28,7 @@ use crate::network::peers::{PeerEvent, Peers};
 use crate::network::refused::{self, Refused};
 use crate::network::webhooks::{Delivered, Webhooks};
 use crate::storage::state_writer::Keeper;
-use crate::system::clock::unix_ms;
+use crate::system::clock::{origin, unix_ms};
 use crate::telemetry::health::Ping;
 use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::monitor::Snapshot;
@@ -133,8 +133,8 @@ pub enum Ended {
 impl Driver {
     /// Runs until the operator stops the node or everything is handed over.
     pub async fn run(&mut self, mut inputs: Inputs) -> Ended {
-        let start = Instant::now();
-        let mut refused = Refused::new(start);
+        let start = origin();
+        let mut refused = Refused::new(Instant::now());
         let mut effects = Vec::new();
         let (mut events, mut committed) = (Vec::new(), Vec::new());
         let mut tick = pin!(tokio::time::sleep(Duration::ZERO));

@@ -8,6 +8,7 @@
 
 mod beside;
 mod client;
+mod clock;
 mod coffee;
 mod command;
 mod disks;
@@ -34,6 +35,7 @@ mod webhook;
 
 pub use beside::alongside;
 pub use client::Client;
+pub use clock::ShiftedClock;
 pub use coffee::{Coffee, Shape};
 pub use command::{Cortado, Finished, Running, path_text};
 pub use groups::Limit;

@@ -7,6 +7,7 @@ mod backups;
 mod brief_plans;
 mod changes;
 mod checks;
+mod clocks;
 mod compaction;
 mod conflicts;
 mod corrections;

@@ -66,8 +66,7 @@ impl Stream {
             if (may_write || matches!(duty, Duty::Read | Duty::Gather))
                 && let Some(next) = self.attend(duty, facts, out, (job, log), reads)
             {
-                if matches!(duty, Duty::Compact)
-                    && self.compaction_keeps_turn(log.stream(), facts.now)
+                if matches!(duty, Duty::Compact) && self.compaction_keeps_turn(facts, log.stream())
                 {
                     self.turn = turn;
                 }

@@ -10,7 +10,7 @@ use cortado_core::coordinator::{
 };
 use cortado_core::task::{Task, execute};
 use cortado_core::testing::{
-    Out, enrol, facts_of, outbox, own_jobs, reach, restore, restore_at, retire,
+    Out, enrol, facts_of, hear_clocks, outbox, own_jobs, reach, restore, restore_at, retire,
 };
 use cortado_core::{Effect, RecordRef};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
@@ -23,6 +23,9 @@ use cortado_protocol::{META_SLOT, frame};
 use cortado_stream::{Cut, OutputRow, PublishedWindow, WindowCount};
 
 use super::*;
+
+/// What the clocks of the members show: more than the time of any event.
+const NOW_MS: u64 = 1_000_000;
 
 /// Node `a` of three, the coordinator of a stream that is to end: its only publisher has ended.
 struct Bench {
@@ -43,6 +46,8 @@ impl Bench {
     /// The same of another plan, and of other batches without events; `more` follows in the job's log.
     fn of(plan: &str, more: Vec<JobEntry>, briefs: Vec<Brief>) -> Self {
         let mut facts = facts_of(&["a", "b", "c"]);
+        facts.wall_ms = NOW_MS;
+        hear_clocks(&mut facts, &["b", "c"]);
         let job = own_jobs(&facts).next().unwrap();
         let (plan_name, plan_toml) = ("s".to_owned(), plan.to_owned());
         let owner = "me".to_owned();
@@ -163,6 +168,30 @@ fn only_batches_that_are_committed_are_read() {
     answer_whole(&mut bench, works);
     assert!(matches!(bench.drive(), Next::Nothing));
     assert_eq!(read(&mut bench), Some(1));
+}
+
+#[test]
+fn a_watermark_from_the_future_retires_only_what_is_old_by_the_clocks_of_a_majority() {
+    let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\nretention = '4s'\n\
+                [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']\n";
+    let asked = |own_ms| {
+        let mut bench = Bench::of(plan, Vec::new(), vec![brief(0, 500 * NOW_MS.cast_signed())]);
+        enrol(&mut bench.facts);
+        // Five members are expected, so the two others are no majority without this node.
+        bench.facts.config.expected_nodes = 5;
+        bench.facts.wall_ms = own_ms;
+        bench.streams.all.values_mut().for_each(|stream| stream.retiring = None);
+        while bench.out.next().is_some() {}
+        bench.drive();
+        std::iter::from_fn(|| bench.out.next()).find_map(|out| match out {
+            Out::Send(_, PeerMessage::Retire { before_ms, due_ms, .. }, _) => {
+                Some((before_ms, due_ms))
+            }
+            _ => None,
+        })
+    };
+    assert_eq!(asked(NOW_MS), Some((996_000, Some(1_000_000))));
+    assert_eq!(asked(500 * NOW_MS), None);
 }
 
 #[test]

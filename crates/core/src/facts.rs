@@ -3,6 +3,7 @@
 
 pub(crate) mod grants;
 mod quorums;
+mod time;
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -42,7 +43,7 @@ pub struct Facts {
     pub now: Duration,
     /// Time of the first input, which is this process's start.
     pub(crate) began: Option<Duration>,
-    /// The wall clock, in milliseconds since the Unix epoch. It may jump.
+    /// The wall clock, in milliseconds since the Unix epoch. It may jump, and nothing expires by it: see [`Self::passed_ms`].
     pub wall_ms: u64,
     /// The members as the membership sees them.
     pub(crate) told: Members,

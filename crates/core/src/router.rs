@@ -214,7 +214,7 @@ impl Core {
             self.facts.began = Some(now);
             self.restored();
         }
-        self.facts.wall_ms = wall_ms;
+        self.facts.read_clock(wall_ms);
         self.on_input(input);
         self.carry_out_all();
         self.flush_state();
@@ -295,6 +295,11 @@ impl Core {
         match asked.request {
             ClientRequest::Cluster => self.show_cluster(ticket),
             ClientRequest::Ring => self.out.reply(ticket, ClientResponse::Ring(self.ring_view())),
+            ClientRequest::Time => {
+                let time = self.facts.settled_time();
+                self.out
+                    .reply(ticket, time.map_or_else(ClientResponse::Error, ClientResponse::Time));
+            }
             ClientRequest::Forget(node) => self.forget_member(ticket, node),
             ClientRequest::Copies(request) => self.on_copies_request(ticket, request),
             ClientRequest::Access(request) => self.on_access_request(ticket, request),

@@ -106,6 +106,13 @@ pub fn reach(facts: &mut Facts, nodes: &[&str]) {
     facts.set_members(Members { live: nodes.clone(), reachable: nodes, ..members });
 }
 
+/// The clocks of these members show what this node's does.
+pub fn hear_clocks(facts: &mut Facts, nodes: &[&str]) {
+    for name in nodes {
+        facts.told.clocks.hear(facts.now, node(name), facts.wall_ms);
+    }
+}
+
 /// Ids of jobs that this node coordinates.
 pub fn own_jobs(facts: &Facts) -> impl Iterator<Item = JobId> {
     let jobs = (0..).map(|last| JobId::v7(1_700_000_000_000, last));

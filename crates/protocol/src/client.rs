@@ -146,6 +146,9 @@ pub enum ClientRequest {
     Session,
     /// Raises the copies, or accepts that some are lost. Answered by [`ClientResponse::Accepted`].
     Copies(crate::topology::CopiesRequest),
+    /// Asks what the members' clocks show. Answered by [`ClientResponse::Time`].
+    #[doc(hidden)]
+    Time,
 }
 
 impl ClientRequest {
@@ -186,6 +189,7 @@ impl ClientRequest {
             | Self::Jobs { .. }
             | Self::JobStates { .. }
             | Self::Ring
+            | Self::Time
             | Self::Log { .. }
             | Self::Chaos(_)
             | Self::Forget(_)
@@ -253,6 +257,9 @@ pub enum ClientResponse {
     /// To [`CatalogRequest::Notes`].
     #[doc(hidden)]
     Notes(crate::catalog::NotePage),
+    /// To [`ClientRequest::Time`].
+    #[doc(hidden)]
+    Time(crate::time::ClusterTime),
 }
 
 /// What one stage of a job has done.

@@ -74,7 +74,7 @@ impl Caller {
     #[doc(hidden)]
     pub fn may_send(&self, request: &ClientRequest) -> Result<(), ClientError> {
         self.may(match request {
-            ClientRequest::Cluster | ClientRequest::Session => Right::Any,
+            ClientRequest::Cluster | ClientRequest::Session | ClientRequest::Time => Right::Any,
             _ if self.role == Role::Member => Right::Look,
             _ => request.right(),
         })?;
@@ -154,7 +154,9 @@ impl ClientRequest {
     #[must_use]
     pub fn right(&self) -> Right {
         match self {
-            Self::Cluster | Self::Ring | Self::Log { .. } | Self::Session => Right::Any,
+            Self::Cluster | Self::Ring | Self::Log { .. } | Self::Session | Self::Time => {
+                Right::Any
+            }
             Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
             // Such a query changes nothing. Its coordinator checks whose it is.
             Self::SubmitUnder(..) | Self::Cancel(_)

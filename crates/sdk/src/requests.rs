@@ -17,6 +17,7 @@ use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::clock::Reading;
 use crate::{Error, Observer, Progress};
 
 /// Pause before nodes are asked again for a job that exists.
@@ -79,6 +80,14 @@ pub trait Requests: Send + Sync {
                 sleep(FORMING_PAUSE).await;
             }
         })
+    }
+
+    /// Checks a reading of this process's clock before it dates anything that is stored. Only the clock of a node is checked.
+    ///
+    /// # Errors
+    /// Like [`ClockCheck::check`](crate::clock::ClockCheck::check).
+    fn check_clock(&self, _reading: Reading) -> Reply<'_, ()> {
+        Box::pin(async { Ok(()) })
     }
 
     /// The error for a cluster that has made no progress within the patience.

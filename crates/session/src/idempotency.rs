@@ -1,5 +1,7 @@
 //! Idempotency keys. Each transaction that has one adds a row to a hidden table of its caller, in the same commit. So a
 //! day of keys takes disk, and no room in the catalog.
+//!
+//! A key is dated by the latest clock that may be right, and expires by the earliest one. So no wrong clock shortens its day.
 
 mod marks;
 mod restoring;
@@ -18,7 +20,6 @@ use self::marks::{UNDONE, mark};
 pub use self::restoring::SavedKeys;
 pub(crate) use self::restoring::restore_keys;
 use crate::tables::Table;
-use crate::terms::now;
 use crate::work::work_of;
 use crate::{Answer, Event, Run, StatementContext};
 
@@ -110,10 +111,10 @@ pub(crate) async fn recall(
     at: usize,
 ) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
     let Some(([id, script], table)) = keyed_request(run).await? else { return Ok(None) };
+    let kept = kept_of(run, &table).await?;
     let query = Query::generated(format!(
-        "SELECT script, answers, job, marks FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {} LIMIT 1",
+        "SELECT script, answers, job, marks FROM {} WHERE id = '{id}' AND (place = {at} OR script <> '{script}') AND {kept} LIMIT 1",
         quoted(TABLE),
-        kept_of(&table)
     ));
     let sources = [(TABLE.to_owned(), table.stored())].into();
     let row = run.aside().reading(&sources).query(work_of(&query)).await?.values(1)?.pop();
@@ -153,8 +154,8 @@ pub(crate) async fn remember(
     let answers = BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS));
     let answers = json!(answers).to_string().replace('\'', "''");
     let load = run.runner.intake().load.filter(|_| !run.cx.is_in_block);
-    let (job, made) =
-        (load.map(|load| load.job().to_string()).unwrap_or_default(), now().as_secs());
+    let job = load.map(|load| load.job().to_string()).unwrap_or_default();
+    let made = run.txn.time().await?.latest_ms / 1_000;
     let changed = run.txn.changed_names().await?;
     let named = changed.iter().filter(|(_, name)| !name.contains(HIDDEN));
     let marks = Vec::from_iter(named.map(|(id, name)| mark(*id, name))).join(" ");
@@ -172,10 +173,10 @@ pub(crate) async fn remember(
 }
 
 /// The condition for the rows of a table that still count.
-pub(crate) fn kept_of(table: &Table) -> String {
-    if table.name == TABLE {
-        format!("made >= {}", now().saturating_sub(KEPT_FOR).as_secs())
-    } else {
-        "true".to_owned()
+pub(crate) async fn kept_of(run: &mut Run<'_>, table: &Table) -> Result<String, Error> {
+    if table.name != TABLE {
+        return Ok("true".to_owned());
     }
+    let passed = run.txn.passed().await?;
+    Ok(format!("made >= {}", passed.saturating_sub(KEPT_FOR).as_secs()))
 }

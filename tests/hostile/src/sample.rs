@@ -346,7 +346,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         }),
         empty(PeerMessage::Freeze { job, edge: Edge::publisher("p", 1), from: 2, round: 4 }),
         empty(PeerMessage::Frozen { job, edge: Edge::publisher("p", 1), round: 4, held: held() }),
-        empty(PeerMessage::Retire { job, before_ms: 7, generation: 2 }),
+        empty(PeerMessage::Retire { job, before_ms: 7, generation: 2, due_ms: Some(9) }),
         empty(PeerMessage::Retiring {
             job,
             before_ms: 7,

@@ -36,6 +36,8 @@ impl World {
         self.net.cut_data.clear();
         self.net.cut_gossip.clear();
         self.hung.clear();
+        self.scenario.wrong_clock = None;
+        self.nodes.iter_mut().for_each(|node| node.clock_ms = 0);
         (0..self.nodes.len()).for_each(|node| self.judge_disk(node));
         for node in &self.nodes {
             node.storage.set_capacity(None);

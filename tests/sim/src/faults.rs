@@ -20,6 +20,8 @@ use crate::world::World;
 pub(crate) const ILL_AFTER: Duration = Duration::from_secs(2);
 /// The supervisor restarts a node that is ill for so long.
 const RESTARTED_AFTER: Duration = Duration::from_secs(32);
+/// The longest time for which a clock stays wrong after a jump.
+const WRONG_CLOCK_FOR: Duration = Duration::from_secs(40);
 /// If the cluster is not whole by then, no node is kept away.
 const ABSENT_BY: Duration = Duration::from_secs(30);
 
@@ -256,12 +258,12 @@ impl World {
     }
 
     fn jump_clock(&mut self, node: usize) {
-        let hours: i64 = [-72, -1, 1, 72][self.rng.random_range(0..4)];
+        let hours: i64 = [-72, -1, 1, 4_800][self.rng.random_range(0..4)];
         self.nodes[node].clock_ms = hours * 3_600_000;
-        if self.rng.random() {
-            let delay = self.delay(100_000, 10_000_000);
-            self.plan(delay, Event::ClockBack(node));
-        }
+        // The node may be ill meanwhile, and nothing may expire.
+        let delay =
+            if self.rng.random() { self.delay(100_000, 10_000_000) } else { WRONG_CLOCK_FOR };
+        self.plan(delay, Event::ClockBack(node));
     }
 
     /// The process is gone: its links are, too.

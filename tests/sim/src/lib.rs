@@ -52,6 +52,7 @@ pub mod traffic;
 mod twins;
 mod upgrade;
 mod world;
+mod wrong_clock;
 
 pub use aim::aimed_at;
 pub use checked::Checked;
@@ -69,3 +70,4 @@ pub use shrink::{Shrunk, shrink};
 pub use sql::{Changes, Metering, Statements};
 pub use upgrade::Upgraded;
 pub use world::World;
+pub use wrong_clock::WrongClock;

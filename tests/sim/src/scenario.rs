@@ -80,6 +80,8 @@ pub struct Scenario {
     pub grants: bool,
     /// Whether a client repeats events that get the time of their arrival.
     pub arrivals: bool,
+    /// The clock of one node that is far off. A client then checks that it destroys nothing.
+    pub wrong_clock: Option<crate::WrongClock>,
     /// Whether the writers change streams, too.
     pub metering: Option<Metering>,
     /// Share of their transactions after which they make a snapshot or a backup.
@@ -201,6 +203,7 @@ impl Scenario {
             metering: None,
             grants: false,
             arrivals: false,
+            wrong_clock: None,
             moments: 0.0,
             hesitation: None,
             constraints: false,

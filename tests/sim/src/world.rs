@@ -194,6 +194,9 @@ impl World {
         );
         clients
             .extend(scenario.arrivals.then(|| Actor::Hosted(Box::new(repeater(scenario.nodes)))));
+        clients.extend(
+            scenario.wrong_clock.map(|wrong| Actor::Hosted(Box::new(wrong.user(scenario.nodes)))),
+        );
         if scenario.publishers > 0 {
             let StreamClients { producers, analyst, owner } =
                 StreamClients::new(seed, &scenario, job(clients.len()));
@@ -347,7 +350,8 @@ impl World {
     /// A node's wall clock, in milliseconds since the Unix epoch.
     pub(crate) fn unix_ms(&self, node: usize) -> u64 {
         let right = START_MS + self.now.as_millis() as u64;
-        right.saturating_add_signed(self.nodes[node].clock_ms)
+        let off_ms = self.scenario.wrong_clock.map_or(0, |wrong| wrong.off_ms(node, self.now));
+        right.saturating_add_signed(self.nodes[node].clock_ms + off_ms)
     }
 
     fn runs(&self, node: usize, boot: u64) -> bool {

@@ -216,6 +216,13 @@ fn checkpoints_go_on_after_a_compaction_that_leaves_no_part() {
 }
 
 #[test]
+fn one_clock_that_is_far_ahead_far_behind_or_jumping_destroys_nothing() {
+    for seed in 0..8 {
+        run(seed, Scenario::with_wrong_clock(seed));
+    }
+}
+
+#[test]
 fn views_close_although_the_clock_of_their_coordinator_is_behind() {
     assert!(run(162, Scenario::with_views(162)).views.rows > 0);
 }

@@ -115,12 +115,18 @@ impl Stream {
     }
 
     /// Adds the manifest to a batch with a checkpoint.
-    pub(crate) fn retire_views(&mut self, log: &StreamLog, batch: &mut OutputBatch) {
+    pub(crate) fn retire_views(
+        &mut self,
+        log: &StreamLog,
+        batch: &mut OutputBatch,
+        passed_ms: Option<i64>,
+    ) {
         if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
             let mut manifest = live.manifest.clone();
             // A retirement may have begun before the stream lost its retention. It shortens the life of no view.
             let retention_ms = self.plan.retention_ms().unwrap_or(FOREVER_MS);
-            let aged_ms = batch.until_ms.saturating_sub(retention_ms);
+            let aged_ms =
+                batch.until_ms.min(passed_ms.unwrap_or(i64::MIN)).saturating_sub(retention_ms);
             let outlives_ms = |view| {
                 let own = log.views.get(view).and_then(|view| view.spec.retention_ms);
                 own.unwrap_or(FOREVER_MS).saturating_sub(retention_ms).max(0)

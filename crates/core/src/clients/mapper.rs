@@ -427,21 +427,24 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
         return refuse(out, &batch, message);
     };
     let Some(schemas) = known.schemas.get(&head.schema_set) else { return };
-    let ahead_ms = head.sent_at_ms.saturating_sub_unsigned(facts.wall_ms);
+    let allowed_ms = if head.edge().is_outbox() { i64::MAX } else { stream.skew_ms() };
+    let ahead_ms = match facts.too_far_ahead(head.sent_at_ms, allowed_ms) {
+        Ok(ahead_ms) => ahead_ms,
+        Err(error) => {
+            return out.answer_batch(&batch, BatchOutcome::Retry { reason: error.message });
+        }
+    };
     let wrong = if header.number >= limits::NUMBERS {
         Some(format!("a publisher has at most {} batches", limits::NUMBERS))
     } else if payload.len() > limits::EVENTS_BATCH_BYTES {
         Some(format!("a batch of events has at most {} bytes", limits::EVENTS_BATCH_BYTES))
     } else if head.publisher.is_empty() || head.publisher.len() > limits::NAME_BYTES {
         Some(format!("the name of a publisher has 1 to {} bytes", limits::NAME_BYTES))
-    } else if ahead_ms > stream.skew_ms() && !head.edge().is_outbox() {
-        Some(format!(
-            "the publisher's clock is {ahead_ms} ms ahead of this node's, and {} ms are allowed: set it \
-             right and start the publisher again",
-            stream.skew_ms()
-        ))
     } else {
-        None
+        ahead_ms.map(|ahead_ms| format!(
+            "the publisher's clock is {ahead_ms} ms ahead of the cluster's, and {allowed_ms} ms are allowed: set it \
+             right and start the publisher again"
+        ))
     };
     if let Some(message) = wrong {
         return refuse(out, &batch, message);

@@ -295,7 +295,8 @@ impl Session {
                     format!("the role '{role}' is restored, too, with its members: {members}")
                 }));
             }
-            txn.commit_rights(|rights| rights.restore(&backup, ids, crate::terms::now())).await?;
+            let now = std::time::Duration::from_millis(txn.time().await?.latest_ms);
+            txn.commit_rights(|rights| rights.restore(&backup, ids, now)).await?;
             Ok(warnings)
         })
     }

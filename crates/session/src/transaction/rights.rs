@@ -15,7 +15,7 @@ use cortado_sdk::Error;
 use super::Transaction;
 use super::attempts::Attempts;
 use crate::rights::{Access, Principal, Rights, Standing, Target};
-use crate::{Kind, local, terms};
+use crate::{Kind, local};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
 const RIGHTS_BYTES: usize = 500 << 10;
@@ -259,11 +259,12 @@ impl Transaction {
         self.check_alone()?;
         let listed = self.rights_object().await?;
         let mut rights = Arc::unwrap_or_clone(self.own_rights(listed).await?);
+        let passed = self.passed().await?;
         let catalog = self.catalog().await?;
         catalog.read_names();
         let names = catalog.names();
         let present = catalog.objects().map(Target::from).chain(names.iter().map(Target::from));
-        rights.retain(present, terms::now());
+        rights.retain(present, passed);
         Ok(rights)
     }
 

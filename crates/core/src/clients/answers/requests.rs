@@ -286,6 +286,7 @@ impl Answers {
             | ClientRequest::Blocks(_)
             | ClientRequest::Keep(_)
             | ClientRequest::Ring
+            | ClientRequest::Time
             | ClientRequest::Log { .. }
             | ClientRequest::Chaos(_)
             | ClientRequest::Forget(_)
