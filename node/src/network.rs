@@ -6,5 +6,5 @@ pub(crate) mod own_address;
 pub mod peers;
 pub mod post;
 pub(crate) mod refused;
-pub(crate) mod roll_call;
+pub mod roll_call;
 pub mod webhooks;

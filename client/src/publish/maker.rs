@@ -23,7 +23,7 @@ const BATCHES_PER_SECOND: f64 = 5.0;
 /// The lines and the bytes after which a batch of a file ends. Each of 64 slots gets enough events to compress them, and the
 /// longest line still fits.
 const BULK_BATCH: (usize, usize) = (4_000, 896 << 10);
-/// The same for a stream with windows, and for a publisher that has begun before protocol 25.
+/// The same for a stream with windows, and for a publisher that has begun before release 0.3.0.
 const SMALL_BATCH: (usize, usize) = (1_000, 256 << 10);
 
 /// Makes the batches of one generation.

@@ -18,7 +18,7 @@ pub(crate) struct Entry {
     pub(crate) reserved: Option<Reservation>,
 }
 
-/// Keeps other writers from a whole table or stream at once: for a snapshot, or for a long transaction of protocol 24.
+/// Keeps other writers from a whole table or stream at once, for a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reservation {
     pub(crate) session: u64,

@@ -409,7 +409,7 @@ fn put(
     rules.check()?;
     // The plan may have keys that earlier rules do not know.
     let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
-    // A client of an earlier release must not undo an upgrade.
+    // No request undoes an upgrade of the rules.
     let rules = log.stream().schemas.values().map(|set| set.rules).fold(rules, Rules::max);
     let (taken, limit) = (log.stream().schema_bytes(), facts.config.memory.jobs / 4);
     if taken > limit {

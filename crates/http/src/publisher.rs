@@ -108,7 +108,6 @@ impl Port for StreamPort {
 
 /// Sends the events that are posted for one stream as batches.
 pub(crate) struct Publisher {
-    pub(crate) port: StreamPort,
     pub(crate) plan: Arc<StreamPlan>,
     pub(crate) live: Live<StreamPort>,
     pub(crate) state: Arc<Mutex<State>>,

@@ -148,14 +148,14 @@ impl Publishers {
         };
         let (naming, backfill) = (Naming::Numbered, route.backfill);
         let options = LiveOptions { name, naming, backfill, disorder_ms: DISORDER_MS };
-        let live = Live::new(port.clone(), StreamPlan::clone(plan), options);
+        let live = Live::new(port, StreamPlan::clone(plan), options);
         let ((posts, posted), state) = (mpsc::channel(WAITING), Arc::default());
         if matches!(key.1, Poster::Lane(_)) {
             let answer = oneshot::channel().0;
             let _ = posts.try_send(Post { batches: Arc::new([]), is_strict: false, answer });
         }
         let plan = Arc::clone(plan);
-        tokio::spawn(Publisher { port, plan, live, state: Arc::clone(&state) }.run(posted));
+        tokio::spawn(Publisher { plan, live, state: Arc::clone(&state) }.run(posted));
         let places = Places::new(REQUESTS.0, LARGE_REQUESTS.0);
         Arc::clone(all.entry(key).insert_entry(Arc::new(Handle { posts, places, state })).get())
     }

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::scram::{self, Exchange};
 use crate::wire::{LOGIN_BYTES, Wire};
 
-/// The ids of a user's tokens. Those from before protocol 24 have no keys.
+/// The ids of a user's tokens. Those of release 0.1 have no keys.
 pub type Tokens = Vec<(u64, Option<ScramKeys>)>;
 
 /// What a client has shown.

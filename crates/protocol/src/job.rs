@@ -160,7 +160,7 @@ impl BatchHeader {
         Self { table, number, file, offset, first_line, content, trace, stream }
     }
 
-    /// Lets the slots without events stay [vacant](crate::entry::EntryHead::vacant), which needs protocol 25. The publisher
+    /// Lets the slots without events stay [vacant](crate::entry::EntryHead::vacant). The publisher
     /// promises to send the batch only with this mark, and that no other events get its number.
     #[doc(hidden)]
     #[must_use]

@@ -686,8 +686,8 @@ pub enum Work {
     Windows,
     /// Only complete some batches of a stream; the tail names them (postcard, edge and coverage).
     Complete,
-    /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage). From protocol 25 on,
-    /// an optional time may follow: only earlier events are wanted.
+    /// Send the events of some batches of a stream; the tail names them (postcard, edge and coverage). An
+    /// optional time may follow: only earlier events are wanted.
     Events,
     /// Compute the stage with this number, for the partitions that the slots name. The tail lists the
     /// [producers](crate::stage::Producer) of its input. The job's rules and specification may follow.

@@ -333,7 +333,7 @@ pub struct Snapshot {
     pub ended: bool,
     /// All views of the stream.
     pub views: Vec<ViewStatus>,
-    /// The events that came too late. They travel in the tail, which lacks them before protocol 24.
+    /// The events that came too late. They travel in the tail.
     #[serde(skip)]
     pub late: LateTimes,
     /// The columns that views can't compute for all rows. They travel in the tail, too.

@@ -38,7 +38,7 @@ pub struct Cluster {
     pub overdue: Option<Overdue>,
     /// The catalog; null until it is in force.
     pub catalog: Option<Catalog>,
-    /// The failures that it can take now; null if a node of an earlier release answers.
+    /// The failures that it can take now.
     pub tolerance: Option<Tolerance>,
 }
 

@@ -42,11 +42,10 @@ pub struct Catalog {
     /// The names of the session's temporary tables, which hide all others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub temporary: BTreeSet<String>,
-    /// Whether a name without a schema may be in another schema than `public`. Then `public.name` has a key of its own. Nodes know this
-    /// from protocol 25 on.
+    /// Whether a name without a schema may be in another schema than `public`. Then `public.name` has a key of its own. 
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_search_path: bool,
-    /// A `WITH` clause that stands before each query. Nodes know it from protocol 25 on.
+    /// A `WITH` clause that stands before each query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with: Option<String>,
     /// The values of `$1`, `$2` and so on.
@@ -99,7 +98,7 @@ pub enum Optimizer {
     /// It orders joins greedily.
     #[default]
     V1,
-    /// It searches the order of joins, and aggregates below them. Nodes know it from protocol 25 on.
+    /// It searches the order of joins, and aggregates below them.
     V2,
 }
 
@@ -121,7 +120,7 @@ pub struct NamedQuery {
     /// The dialect and the zone that it was made in.
     #[serde(default, skip_serializing_if = "Settings::is_default")]
     pub settings: Settings,
-    /// Whether the rows that it leaves out are secret. Nodes know this from protocol 25 on.
+    /// Whether the rows that it leaves out are secret.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_barrier: bool,
     /// Whether it is refused unless it calls `token_subject()`, or reads a view that does.

@@ -50,7 +50,7 @@ pub struct Target {
     /// Whether it was created without rows. Of a table of rules 2, only this tells that its types were declared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub began_empty: bool,
-    /// What each row of a [`Write`] has to fulfil. Nodes know these from protocol 25 on.
+    /// What each row of a [`Write`] has to fulfil.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<Check>,
     /// The stream that gets the rows in the end. It only settles how files are read, which a plan has anyway.

@@ -14,7 +14,7 @@ use crate::statement::Target;
 const MARKER: &str = "misfit of ";
 
 /// A column that is true where the column with this name has a stored value that does not fit, and null elsewhere.
-/// A scan can read it since protocol 24.
+/// A scan can read it.
 #[must_use]
 pub fn misfit_marker(column: &str) -> EventColumn {
     EventColumn { name: format!("{MARKER}{column}"), ty: Type::Bool }

@@ -39,7 +39,7 @@ pub fn map_events(
     map_carrying(plan, schemas, slots, header, number, payload, false)
 }
 
-/// Like [`map_events`]. If the deltas `carry` the values of their events, only nodes of protocol 25 read them. Their identities stay the same.
+/// Like [`map_events`]. The deltas may `carry` the values of their events; their identities stay the same.
 ///
 /// # Errors
 /// Like [`map_events`].

@@ -46,7 +46,7 @@ pub struct OutputBatch {
     /// What it has for views. It is encoded behind the batch.
     #[serde(skip)]
     pub attachment: Option<Attachment>,
-    /// With the views of a checkpoint or of the end: all events that came too late. From protocol 24 on, they are
+    /// With the views of a checkpoint or of the end: all events that came too late. They are
     /// encoded behind the attachment, if there are any.
     #[serde(skip)]
     pub late_times: LateTimes,

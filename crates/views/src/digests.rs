@@ -14,7 +14,7 @@ pub(crate) const DIGESTS: i64 = i64::MAX;
 /// How far the digests of a view can be relied on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Digests {
-    /// Whether the view has them. Nodes before protocol 24 know none.
+    /// Whether the view has them. One of release 0.1 has none.
     pub(crate) are_kept: bool,
     /// Whether readers may have other rows than they say, until the next sweep has ended.
     pub(crate) are_doubted: bool,

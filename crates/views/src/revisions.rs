@@ -22,7 +22,7 @@ use crate::rows::Rows;
 
 /// The states of a row, in their order. A row may change its state without a new batch.
 const STATES: [&str; 3] = ["open", "closed", "final"];
-/// The bit in the id of a view whose revisions have a base. Nodes before protocol 24 know no bases.
+/// The bit in the id of a view whose revisions have a base. A view of release 0.1 has none.
 const BASED: u64 = 1 << 43;
 
 /// The id of a view that is made at this time, in a stream whose greatest id is `last`.

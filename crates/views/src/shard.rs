@@ -1,7 +1,7 @@
 //! Shards: a view's rows are spread over the slots of its stream, by a hash of their first key that is not the window.
 //!
 //! So all windows of a customer lie in one shard. One owner of the slot is the shard's *host*: it merges, sweeps and serves
-//! the shard. A view from before protocol 25 has the meta slot as its only shard, and the coordinator as its host.
+//! the shard. A view of release 0.2.0 has the meta slot as its only shard, and the coordinator as its host.
 
 use std::collections::{BTreeMap, BTreeSet};
 

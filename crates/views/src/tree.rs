@@ -52,7 +52,7 @@ pub struct Tree {
     /// It is stored in [`FieldsV24`](super::manifest_format::FieldsV24).
     #[serde(skip)]
     pub(crate) history: History,
-    /// It is stored in [`FieldsV25`](super::manifest_format::FieldsV25), and empty before protocol 25.
+    /// It is stored in [`FieldsV25`](super::manifest_format::FieldsV25).
     #[serde(skip)]
     pub(crate) lineage: Lineage,
     /// Whether this coordinator has told its readers of the keys that end with it.

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use cortado_core::{Core, Input};
+use cortado_core::{ Input};
 use cortado_membership::{Effect, Output};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 
-use cortado_protocol::Rules;
 use cortado_protocol::health::Illness;
 
 use crate::actor::Actor;

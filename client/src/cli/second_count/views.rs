@@ -181,7 +181,7 @@ impl Source<'_> {
             };
             let totals = self.recount(&published, drop, visit).await?;
             for (Published { status, .. }, (name, verdict)) in published.iter().zip(&mut verdicts) {
-                // Nodes before protocol 24 count no misfits.
+                // Release 0.1 has counted no misfits.
                 let expected = verdict.failed..=verdict.failed + verdict.misfits;
                 if extent.has_ended
                     && extent.retired_ms.is_none()
@@ -236,7 +236,7 @@ impl Source<'_> {
             history::between_retirements(self.cluster, self.job, attempt).await?;
         ids.sort_unstable();
         let mut statements = match stream::all_rows(self.cluster, self.job, STATEMENTS).await {
-            // Nodes before protocol 24 have no such output.
+            // A stream that has ended under release 0.1 has no such output.
             Err(Error::NotFound(_)) => Vec::new(),
             statements => statements?,
         };

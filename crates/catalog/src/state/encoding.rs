@@ -1,4 +1,4 @@
-//! The two layouts of a state. One that needs nothing of protocol 25 has that of protocol 24, which begins with the
+//! The two layouts of a state. One that needs nothing of release 0.3.0 has that of 0.2.0, which begins with the
 //! version. In the other layout, a mark and the newer fields stand before it.
 
 use std::fmt;

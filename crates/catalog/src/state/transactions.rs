@@ -2,7 +2,7 @@
 //! log is a serial order (H. T. Kung, J. T. Robinson, ACM TODS 6(2), 1981).
 //!
 //! A commit names the tables and streams that it has read and written, with the hashes of their keys where it went by
-//! key. Under protocol 24 it names only *stripes*, which are 64 classes of those hashes. A transaction that keeps losing
+//! key. One of release 0.2.0 names only *stripes*, which are 64 classes of those hashes. A transaction that keeps losing
 //! reserves its keys. A commit names no disks: handoff and refills cover each block from its acknowledgement on,
 //! listed or not.
 
@@ -23,7 +23,7 @@ use crate::reservations::invalidates;
 
 /// The verdicts that are kept for commits that are sent again.
 pub(super) const VERDICTS: usize = 1_024;
-/// From protocol 25 on, up to so many stay while their transactions may be running.
+/// Up to so many stay while their transactions may be running.
 const LEASED_VERDICTS: usize = 16_384;
 
 impl State {
@@ -132,7 +132,7 @@ impl State {
             .map(|edit| edit.object)
         {
             let Some((entry, keys)) = self.objects.get(&id).zip(written(id)) else { continue };
-            // Loads and older clients name no keys.
+            // Loads and the commits of release 0.2.0 name no keys.
             if entry.changed() > self.writes.last(id) {
                 self.writes.note(entry.changed(), id, &Keys::All);
             }

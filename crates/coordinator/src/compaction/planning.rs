@@ -143,7 +143,7 @@ impl Planner<'_> {
     }
 
     /// For each publisher, the number behind the batches that can go into parts. Unless `all` must, one that may resume
-    /// keeps its last batch, since a client of protocol 23 compares its input with no digest.
+    /// keeps its last batch, so that it can compare its input with that batch.
     fn ends(&self, all: bool) -> BTreeMap<Edge, u64> {
         let end = |(edge, end): (Edge, u64)| {
             let source = self.stream.state.sources.get(&edge)?;

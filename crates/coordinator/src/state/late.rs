@@ -15,7 +15,7 @@ impl State {
     /// The times of all events that came too late.
     pub(crate) fn late_times(&self, plan: &StreamPlan) -> LateTimes {
         let mut all = self.gone_late_times.clone();
-        // A checkpoint of protocol 23 has only their number.
+        // A checkpoint of release 0.1 has only their number.
         if let Some(gone) = self.gone.as_ref().filter(|gone| gone.late > all.events()) {
             let times = i64::MIN..plan.last_end_by(gone.retired_ms());
             all.add(LateSpan { times, events: gone.late - all.events() });

@@ -157,8 +157,7 @@ impl Core {
         let next =
             self.coordination.on_incomplete(&self.facts, &mut self.out, job, attempt, missing);
         self.lead_coordination(next);
-        // Nodes before protocol 25 do not say whom they have heard.
-        let is_proof = frame::from_postcard(tail).unwrap_or(true);
+        let is_proof = frame::from_postcard(tail).unwrap_or(false);
         self.tell_streams(Event::Incomplete { job, attempt, missing, is_proof });
     }
 

@@ -17,12 +17,12 @@ pub(super) struct Inherited {
     pub(super) unknown: BTreeSet<usize>,
     /// The values of the columns, in the encoding of deltas, if some of them can't be computed again.
     pub(super) row: Option<Vec<u8>>,
-    /// It is empty before protocol 25 is in force.
+    /// Release 0.2.0 has stored none.
     pub(super) shelf: Shelf,
 }
 
 /// The stored forms of [`Inherited`], by the protocol that brought them. The later one is the earlier one and a shelf, so
-/// the length tells them apart, and nodes before protocol 25 refuse it.
+/// the length tells them apart.
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Format {

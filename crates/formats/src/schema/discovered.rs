@@ -18,8 +18,8 @@ pub struct FileTable {
     /// `format`, `zone` and `guessed`. A value that a guessed type would change, such as `007`, does not fit.
     /// A guessed text had no value in the sample. Rules 3 add `null` for the words of one column, `empty` for a column
     /// without any value, `point` and `thousands` for its own separators, and a list of formats, which stand beside
-    /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text. From
-    /// protocol 25 on, a query may see a text `as` `"jsonb"` or as an array such as `"int[]"`.
+    /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text. A
+    /// query may see a text `as` `"jsonb"` or as an array such as `"int[]"`.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,

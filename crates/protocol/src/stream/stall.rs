@@ -31,14 +31,8 @@ pub enum StallCause {
 }
 
 impl StallCause {
-    /// The causes of protocol 24. Programs may depend on the length of this array; [`Self::all`] has the later ones, too.
-    pub const ALL: [Self; 5] =
-        [Self::Suspended, Self::Full, Self::Publishing, Self::Watermark, Self::Retirement];
-
     /// All causes.
-    pub fn all() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::Disputed])
-    }
+    pub const ALL: [Self; 6] = [Self::Suspended, Self::Full, Self::Publishing, Self::Watermark, Self::Retirement, Self::Disputed];
 
     /// The name of the cause for programs.
     #[must_use]

@@ -49,16 +49,7 @@ impl Run<'_> {
                     type_name(*ty)
                 ));
             };
-            let counts = match self.count_misfits(table, &added, plan.time_range(key)).await {
-                // The job fails at a node of an earlier release, which can still run the query.
-                Err(Error::Ended(_)) => {
-                    for column in &added {
-                        warn(column, "an unknown number of stored values");
-                    }
-                    continue;
-                }
-                counts => counts?,
-            };
+            let counts = self.count_misfits(table, &added, plan.time_range(key)).await?;
             for (column, count) in added.iter().zip(counts) {
                 match count {
                     0 => {}

@@ -348,7 +348,7 @@ impl Columns {
         self.iter().find(|column| column.name() == name)
     }
 
-    /// Whether a view can read a column with this type. From protocol 25 on, it may be wider than the column's own.
+    /// Whether a view can read a column with this type. It may be wider than the column's own.
     #[must_use]
     pub fn can_read(&self, input: &EventColumn) -> bool {
         self.input(input).is_ok()

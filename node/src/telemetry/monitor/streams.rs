@@ -52,7 +52,7 @@ pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) 
     sheet.histogram("stream_window_close_seconds", help, &stream, &bounds, classes, *sum);
     let help = "How long a window has waited that could be closed, the longest time";
     sheet.set("stream_window_overdue_seconds", help, &stream, overdue.as_secs_f64());
-    for cause in StallCause::all() {
+    for cause in StallCause::ALL {
         let stall = status.stall.as_ref().filter(|stall| stall.cause == cause);
         let seconds = stall.map_or(0.0, |stall| stall.for_ms as f64 / 1e3);
         let help = "How long a stream has had work to do without doing it, by cause";

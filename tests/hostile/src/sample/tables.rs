@@ -100,6 +100,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let catalog = [
         CatalogRequest::LIST,
         CatalogRequest::Abort(load),
+        CatalogRequest::Transact(Box::new(commit().into())),
         CatalogRequest::Recover,
         CatalogRequest::Hold(Lease { version: 1, session: 2 }),
         CatalogRequest::FreeUnlisted,

@@ -40,9 +40,6 @@ impl Clock {
         Self { ahead_ms, stamps: rng.random(), runs: false }
     }
 
-    /// The clock of a statement, which shows when other batches are sent.
-    pub(super) const LATER: Self = Self { ahead_ms: SENT_AFTER_MS, stamps: false, runs: true };
-
     /// What it shows at a time since the Unix epoch.
     pub(super) fn shows(self, now: Duration) -> Duration {
         let right_ms = if self.runs { now.as_millis() as i64 } else { START_MS };

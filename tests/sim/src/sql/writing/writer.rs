@@ -40,8 +40,6 @@ const PERCENT_ON_NODES: u64 = 12;
 const CROWDS: f64 = 0.2;
 /// Of the transactions that can have an idempotency key, this share does. As many of these run again after their commit.
 const KEYED: f64 = 0.3;
-/// Sessions may believe the protocol of their cluster for so long.
-const TERMS_TIME: Duration = Duration::from_secs(1);
 
 /// The writer with this number.
 pub(crate) fn writer(
