@@ -297,6 +297,7 @@ fn a_member_sees_only_what_is_granted() {
     let objects = "#catalog .object > :first-child, #catalog-note:not(:empty)";
     billing.open("query");
     shows(browser, objects, "billing.usage|billing.hourly|billing.mine|billing.secret");
+    check_console(browser);
     sign_in(browser, &cluster.token("finance", "member"));
     shows(browser, objects, "billing.hourly");
     shows(browser, "[role=tab]", "Events|Usage|Query");
