@@ -55,7 +55,8 @@ class Cluster:
         """Waits until the health of a node says that the others need the new program, too."""
 
         def is_given() -> bool:
-            health = subprocess.run([self.new.node, "health", *self.config(node)], capture_output=True, text=True)
+            command = [str(self.new.node), "health", "--ready", *self.config(node)]
+            health = subprocess.run(command, capture_output=True, text=True)
             said = (health.stdout + health.stderr).strip()
             if health.returncode == 0 or not all(other in said for other in NODES if other != node):
                 return False

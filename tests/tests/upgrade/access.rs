@@ -18,6 +18,13 @@ pub(super) fn bearer(cluster: &Released, name: &str) -> String {
     format!("Bearer {}", token(cluster, name))
 }
 
+/// Checks that the cluster has the release's tokens and revocations. `local up` may add the token of the page.
+pub(super) fn assert_listed_tokens(cluster: &Released) {
+    let mut listed = cluster.json(&["tokens"]);
+    listed["tokens"].as_array_mut().unwrap().retain(|token| token["name"] != "local-page");
+    assert_keeps("tokens", &answers::json(cluster, "tokens.json"), &listed, &[]);
+}
+
 /// The certificate of 6ca0030 names no role; that of 10ae1ea is an admin's.
 pub(super) fn the_profile_has_all_rights(cluster: &Released) {
     cluster.start_all();
@@ -47,8 +54,7 @@ pub(super) fn the_profile_has_all_rights(cluster: &Released) {
 pub(super) fn certificates_and_tokens_keep_their_roles_and_revocations(cluster: &Released) {
     cluster.start_all();
     also_after_a_restart(cluster, || {
-        let tokens = cluster.json(&["tokens"]);
-        assert_keeps("tokens", &answers::json(cluster, "tokens.json"), &tokens, &[]);
+        assert_listed_tokens(cluster);
         assert_certificates(cluster);
         for node in cluster.nodes() {
             assert_tokens(cluster, node.name().as_str());

@@ -9,10 +9,7 @@ pub(super) fn its_rows_stay_and_survive_a_lost_disk_once_the_copies_are_raised(c
     assert_answers(cluster, "stored");
     wait_for("the alert's metric", 30, || {
         let metrics = cluster.http("node-1").get("/metrics").body;
-        let mut lines = metrics.lines();
-        lines
-            .any(|line| line.starts_with("cortado_copies_too_few") && line.ends_with(" 1"))
-            .then_some(())
+        metrics.lines().any(|line| line == "cortado_copies_too_few 1.0").then_some(())
     });
     cluster.cortado(&["raise-copies"]).run().ok();
     wait_for("a node to spare", 60, || {

@@ -10,7 +10,7 @@ use cortado_sdk::ambient::{self, Ambient};
 use serde_json::{Value, json};
 use tests::cluster::{Cortado, Postgres, Released, path_text, wait_for};
 
-use super::access::token;
+use super::access::{assert_listed_tokens, token};
 use super::answers::{self, also_after_a_restart, assert_keeps, await_keeps};
 use super::sql::{assert_answers, csv, post};
 use super::streams::{ask, old_rows, rows};
@@ -96,12 +96,7 @@ pub(super) fn all_is_as_it_was_before_and_after_the_absent_member_returns(cluste
     let check = |node| {
         assert_stored(cluster);
         assert_logins(cluster, node);
-        assert_keeps(
-            "tokens",
-            &answers::json(cluster, "tokens.json"),
-            &cluster.json(&["tokens"]),
-            &[],
-        );
+        assert_listed_tokens(cluster);
         let old = answers::json(cluster, "streams/usage/check.json");
         assert_keeps("the check", &old, &ask(cluster, "usage", &["check"]), &["views"]);
         for output in ["audit.statements", "deadletter.validation", "deadletter.processing"] {

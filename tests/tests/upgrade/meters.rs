@@ -3,6 +3,7 @@
 use serde_json::json;
 use tests::cluster::{Released, path_text, wait_for};
 
+use super::access::assert_listed_tokens;
 use super::answers::{self, also_after_a_restart, assert_keeps};
 use super::sql::{assert_answers, csv, post};
 use super::streams::{ask, old_rows, rows};
@@ -17,7 +18,7 @@ pub(super) fn assert_stored(cluster: &Released) {
     }
     let old = answers::json(cluster, "streams/usage/check.json");
     assert_keeps("the check", &old, &ask(cluster, "usage", &["check"]), &["views"]);
-    assert_keeps("tokens", &answers::json(cluster, "tokens.json"), &cluster.json(&["tokens"]), &[]);
+    assert_listed_tokens(cluster);
 }
 
 pub(super) fn all_is_as_it_was(cluster: &Released) {
