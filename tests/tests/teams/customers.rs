@@ -77,6 +77,16 @@ fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
         assert_eq!(rows.as_deref(), Ok(row), "{subject}");
     }
 
+    gateway.sql(
+        "CREATE VIEW billing.my_with AS WITH me AS (SELECT token_subject() AS s, '0.6' AS other) \
+           SELECT id + other::bigint AS n FROM ids, me WHERE id = s::bigint; \
+         GRANT SELECT ON billing.my_with TO portal",
+    );
+    for (subject, row) in [("2", Some("3")), ("1", Some("2")), ("2", Some("3")), ("2.4", None)] {
+        let rows = portal.derive(subject, 60).ask(Door::Http, "FROM billing.my_with");
+        assert_eq!(rows.ok().as_deref(), row, "{subject}");
+    }
+
     gateway.sql("GRANT ALL ON billing.prices TO portal");
     acme.refused(Door::Http, "DELETE FROM billing.prices", "only queries");
     acme.refused(Door::Http, "CREATE TEMP TABLE t (n int)", "only queries");

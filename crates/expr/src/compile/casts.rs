@@ -17,6 +17,8 @@ use crate::remarks::Correction;
 const TYPES: &str = "bigint, numeric, decimal(DIGITS, SCALE), double, boolean, text, date, timestamp, time, interval, uuid, jsonb, or an array such as text[]";
 /// The fractional digits that a `numeric` shows if it is made of a float or a text.
 const NUMERIC_SCALE: u8 = 9;
+/// What the text of a number with a fraction may have.
+const MARKS: &str = ".eE";
 
 impl Compiler<'_> {
     /// Compiles `cast(x as type)`; `lenient` is `try_cast`, which gives null for what can't be
@@ -65,6 +67,7 @@ impl Compiler<'_> {
         let is_of_subject = self.program.remarks.subject_calls > subject_calls;
         let node = match (self.ty(node), ty) {
             (Type::Text, Type::Int) if is_of_subject => self.unless_fractional(node)?,
+            (Type::Text, Type::Int) if subject_calls > 0 => self.unless_fractional_subject(node)?,
             _ => node,
         };
         // Both kinds are called `timestamp`.
@@ -77,19 +80,35 @@ impl Compiler<'_> {
         self.convert_to(node, ty, declared, lenient)
     }
 
+    /// Whether a text is known to have neither a point nor an exponent.
+    fn is_whole(&self, text: NodeId) -> bool {
+        match self.program.literal(text) {
+            Some(Cell::Text(text)) => !text.iter().any(|byte| MARKS.as_bytes().contains(byte)),
+            _ => self.program.nodes[text].op == Op::Null,
+        }
+    }
+
     /// The same text, but no number if it has a point or an exponent. Its cast would round, and give the subject `7.4` the rows
     /// of customer 7.
     fn unless_fractional(&mut self, text: NodeId) -> Compiled {
-        const MARKS: &str = ".eE";
-        let is_whole = match self.program.literal(text) {
-            Some(Cell::Text(text)) => !text.iter().any(|byte| MARKS.as_bytes().contains(byte)),
-            _ => self.program.nodes[text].op == Op::Null,
-        };
-        if is_whole {
+        if self.is_whole(text) {
             return Ok(text);
         }
         let (marks, others) = (self.text_literal(MARKS), self.text_literal("???"));
         self.invoke("translate", &[text, marks, others])
+    }
+
+    /// The same for a column that may have got the subject from a subquery. Its other values keep their casts.
+    fn unless_fractional_subject(&mut self, text: NodeId) -> Compiled {
+        let subject = self.subject("token_subject", &[])?;
+        self.program.remarks.subject_calls -= 1;
+        if self.is_whole(subject) || self.program.columns_below([text]).next().is_none() {
+            return Ok(text);
+        }
+        let is_subject =
+            self.program.apply(Op::Compare(Comparison::Equal, text, subject), Type::Bool);
+        let strict = self.unless_fractional(text)?;
+        Ok(self.choose(is_subject, strict, text))
     }
 
     /// Refuses the literals that PostgreSQL takes for no value of a type. The values of rows keep their released casts.
