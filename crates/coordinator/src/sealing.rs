@@ -157,7 +157,7 @@ impl Stream {
     /// missing; nothing of it has been kept for long; the stream is to end. A publisher that has ended is
     /// sealed only if windows can't be folded because one of its batches is lost. An unfinished sealing is
     /// completed, and a publisher whose missing batch holds up queries is sealed without that silence. So are the
-    /// publishers of a halted stream.
+    /// publishers of a halted stream, and those whose batches can't be folded after a loss that an admin has accepted.
     fn is_to_be_sealed(&self, facts: &Facts, (job, log): (JobId, &JobLog), edge: Edge) -> bool {
         let Some(source) = self.state.sources.get(&edge) else { return false };
         if log.stream().seals.contains_key(&edge) || !log.stream().publishers.contains_key(&edge) {
@@ -170,7 +170,9 @@ impl Stream {
         let holds_up_queries = self.queries.are_held_up(facts.now, edge, source.read)
             && !self.committed.has(&self.state, edge, source.read);
         let is_cut_off = log.stream().is_halted && !source.ended;
-        if facts.retention.is_frozen(job, edge) || holds_up_queries || is_cut_off {
+        let is_stuck = || self.stuck && self.state.has_unpublished(edge);
+        let is_given_up = facts.has_accepted_loss() && is_stuck();
+        if facts.retention.is_frozen(job, edge) || holds_up_queries || is_cut_off || is_given_up {
             return true;
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
@@ -182,7 +184,6 @@ impl Stream {
             return false;
         }
         let for_long = silent_ms >= self.plan.seal_ms().unsigned_abs();
-        let is_stuck = || self.stuck && self.state.has_unpublished(edge);
         let has_gap =
             || reading::beyond_gap(facts, job, edge).1 > 0 || self.committed.is_overdue(edge);
         // A publisher that was silent for as long as events are kept may never return, and would stay

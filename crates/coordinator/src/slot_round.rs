@@ -138,7 +138,7 @@ impl SlotRound {
         Self::events_before(slots, edge, batches, None)
     }
 
-    /// The same, without the events from a time on. 
+    /// The same, without the events from a time on.
     pub(crate) fn events_before(
         slots: SlotSet,
         edge: Edge,

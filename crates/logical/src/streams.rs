@@ -111,7 +111,7 @@ pub struct ViewTable {
     /// The key in the catalog of a table that has its rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
-    /// Where its shards are, if their hosts scan it. 
+    /// Where its shards are, if their hosts scan it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosted: Option<Box<Hosted>>,
 }

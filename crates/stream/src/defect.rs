@@ -103,7 +103,7 @@ pub enum Defect {
         /// Its type.
         ty: String,
     },
-    /// The event violates a `CHECK` constraint. 
+    /// The event violates a `CHECK` constraint.
     Check {
         /// The beginning of the constraint's name.
         constraint: String,

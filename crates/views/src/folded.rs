@@ -60,13 +60,13 @@ pub enum Scope {
     Panes(BTreeSet<i64>),
     /// All events. The answer has them as blocks, and no views.
     Compact(PartTerms),
-    /// No events: the ids of these new ones are looked up, before a place of the outbox. 
+    /// No events: the ids of these new ones are looked up, before a place of the outbox.
     Find(Vec<Probe>, Position),
-    /// All of them, and those that do not count are counted. 
+    /// All of them, and those that do not count are counted.
     Repeats,
-    /// Like [`Scope::Panes`], but the views that are listed have only the states of these keys, and no failures. 
+    /// Like [`Scope::Panes`], but the views that are listed have only the states of these keys, and no failures.
     Keys(BTreeSet<i64>, KeysByView),
-    /// The events at these places. The answer is only their [`KeysByView`]. 
+    /// The events at these places. The answer is only their [`KeysByView`].
     Displaced(BTreeSet<Place>),
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct FieldsV24 {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct FieldsV25 {
     pub(crate) v24: FieldsV24,
-    /// Of the views that have one. 
+    /// Of the views that have one.
     pub(crate) lineages: BTreeMap<ViewId, Lineage>,
     /// See [`Manifest::shards`](crate::Manifest::shards).
     pub(crate) shards: u8,

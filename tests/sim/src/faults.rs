@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cortado_core::{ Input};
+use cortado_core::Input;
 use cortado_membership::{Effect, Output};
 use rand::RngExt;
 use rand::seq::SliceRandom;

@@ -1,7 +1,7 @@
 //! `CHECK` constraints and changes inside `WITH`, through each interface of a cluster.
 
 use serde_json::{Value, json};
-use tests::cluster::{ Postgres, path_text, wait_for};
+use tests::cluster::{Postgres, path_text, wait_for};
 
 use super::meter::Meter;
 

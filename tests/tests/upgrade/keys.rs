@@ -2,7 +2,7 @@
 
 use cortado_protocol::Rules;
 use serde_json::json;
-use tests::cluster::{Released, path_text, };
+use tests::cluster::{Released, path_text};
 
 use super::answers::{also_after_a_restart, assert_keeps};
 use super::sql::{csv, post};

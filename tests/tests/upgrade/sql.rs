@@ -1,7 +1,7 @@
 //! Tables, streams and views keep their rows and owners, and unfinished statements go on.
 
 use serde_json::Value;
-use tests::cluster::{Cortado, Released, path_text, };
+use tests::cluster::{Cortado, Released, path_text};
 
 use super::access::bearer;
 use super::answers::{self, also_after_a_restart, await_keeps};

@@ -78,6 +78,14 @@ impl Facts {
         self.peers.losses.is_unaccepted().then_some(MAY_HAVE_LOST)
     }
 
+    /// Whether an admin has accepted a loss, and all that is left of the data is at members that answer.
+    pub fn has_accepted_loss(&self) -> bool {
+        self.peers.losses.count().accepted > 0
+            && self.possible_loss().is_none()
+            && self.away() == 0
+            && self.recovering().next().is_none()
+    }
+
     /// Checks that streams may answer.
     ///
     /// # Errors

@@ -32,7 +32,14 @@ pub enum StallCause {
 
 impl StallCause {
     /// All causes.
-    pub const ALL: [Self; 6] = [Self::Suspended, Self::Full, Self::Publishing, Self::Watermark, Self::Retirement, Self::Disputed];
+    pub const ALL: [Self; 6] = [
+        Self::Suspended,
+        Self::Full,
+        Self::Publishing,
+        Self::Watermark,
+        Self::Retirement,
+        Self::Disputed,
+    ];
 
     /// The name of the cause for programs.
     #[must_use]
