@@ -115,7 +115,12 @@ fn full_disks_are_shown_and_fail_changes_at_once_but_not_a_drop() {
     cluster.chaos(&["disk-full", "node-3", "--for", "10m"]);
     await_summary(&cluster, "has no room for new data");
     let (http, token) = (cluster.http("node-1"), cluster.token("ops", "admin"));
-    for change in ["DELETE FROM usage WHERE id = 'e7'", "UPDATE invoices SET cents = cents + 1"] {
+    // A log that has just written takes another MiB before it looks at the free space again, so a large change comes first.
+    let large = "CREATE TABLE pairs AS SELECT md5(a.id || b.id) AS x, md5(b.id || '-' || a.id) AS y \
+                 FROM usage AS a CROSS JOIN usage AS b";
+    for change in
+        [large, "DELETE FROM usage WHERE id = 'e7'", "UPDATE invoices SET cents = cents + 1"]
+    {
         let answer =
             http.send("POST", "/api/v1/sql", &[("Authorization", &token)], change.as_bytes());
         assert_eq!(answer.json()["code"], "53100", "{change}: {}", answer.json());
