@@ -42,7 +42,7 @@ pub struct Catalog {
     /// The names of the session's temporary tables, which hide all others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub temporary: BTreeSet<String>,
-    /// Whether a name without a schema may be in another schema than `public`. Then `public.name` has a key of its own. 
+    /// Whether a name without a schema may be in another schema than `public`. Then `public.name` has a key of its own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_search_path: bool,
     /// A `WITH` clause that stands before each query.

@@ -586,7 +586,9 @@ fn statements_on_streams_are_serializable_under_mixed_faults() {
     }
     // Few drawn runs last long enough for an event to come too late.
     for seed in 0..4 {
-        all += run(seed, aimed_at(PlantedBug::RetireUnderStatement, seed)).changes;
+        let metering = Some(sim::Metering { retires: true, transactions: 16 });
+        let writing = Scenario { sessions: 2, writers: 2, metering, ..Scenario::calm(3, 0) };
+        all += run(seed, Scenario { sync_ms: 60, bad_calls: false, ..writing }).changes;
     }
     assert!(all.on_streams > 100 && all.too_late > 0 && all.unknown > 5, "{all:?}");
     assert!(all.in_crowds > 100 && all.overdrafts > 5 && all.cancelled > 5, "{all:?}");

@@ -7,7 +7,7 @@ use cortado_protocol::frame::encode;
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
 use cortado_protocol::version::Terms;
-use cortado_protocol::{JobId, LogId, PROTOCOL_VERSION};
+use cortado_protocol::{JobId, LogId};
 use tokio::sync::mpsc::Receiver;
 
 use super::certificates::{Certificates, node};

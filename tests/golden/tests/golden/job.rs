@@ -34,15 +34,6 @@ impl Log {
         (0..).zip(&self.0).map(located).collect()
     }
 
-    /// A slot's delta of each batch.
-    pub(crate) fn deltas(&self, slot: Slot) -> Vec<((Edge, u64), Bytes)> {
-        let delta = |entry: &Entry| {
-            let EntryKey { edge, number, .. } = entry.head.key;
-            ((edge, number), entry.delta(slot).unwrap_or_default())
-        };
-        self.0.iter().map(delta).collect()
-    }
-
     pub(crate) fn execute(&self, task: Task) -> TaskOutput {
         match task::execute(task, self) {
             TaskOutput::Failed(message) | TaskOutput::Mismatch(message) => panic!("{message}"),
@@ -63,8 +54,6 @@ impl Records for Log {
 
 /// What the nodes exchange and store of a job.
 pub(crate) struct Run {
-    /// Of each stage but the last.
-    pub(crate) outputs: Vec<Output>,
     pub(crate) manifest: Manifest,
     pub(crate) chunks: Vec<Bytes>,
 }
@@ -122,7 +111,7 @@ pub(crate) fn compute(plan: &Arc<BoundPlan>, log: &Log) -> Run {
             }
             TaskOutput::Results(manifest, chunks) => {
                 let chunks = chunks.iter().map(|(_, run)| read(run)).collect();
-                return Run { outputs, manifest, chunks };
+                return Run { manifest, chunks };
             }
             other => panic!("expected a stage or results, found {other:?}"),
         };

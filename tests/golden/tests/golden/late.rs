@@ -1,13 +1,10 @@
 //! What coordinators store of late events.
 
-use cortado_protocol::frame::first_of_postcard;
-use cortado_protocol::stream::{
-    LateSpan, LateTimes, Lateness, RetirementHold, Stall, StallCause, StreamStatus,
-};
+use cortado_protocol::stream::{LateSpan, LateTimes};
 use cortado_stream::{Attachment, EncodedRound, OutputBatch, OutputEntry};
 use golden::{Format, Golden};
 
-use crate::values::{cut, publisher};
+use crate::values::cut;
 
 fn late_times() -> LateTimes {
     let mut times = LateTimes::default();

@@ -1,21 +1,15 @@
 //! What the hosts of shards are asked, what they answer, and what sparse and carrying batches store.
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Destination, MergeAnswer, ShardRequest, Share, SweepAnswer};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::frame::{from_postcard, to_postcard};
-use cortado_protocol::stream::{Cursor, StreamHeader};
+use cortado_protocol::stream::StreamHeader;
 use cortado_protocol::{EntryKey, JobId, Rules, SlotSet};
 use cortado_stream::{SchemaSet, map_carrying};
-use cortado_views::Report;
 use golden::{Format, Golden};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
 
 use crate::statements::{MIDNIGHT_MS, PLAN, event};
-use crate::values::{cut, output, publisher};
-use crate::views::of_json;
+use crate::values::publisher;
 
 #[test]
 fn sparse_heads_and_carried_values_have_their_released_bytes() {

@@ -2,15 +2,14 @@
 
 use bytes::Bytes;
 use cortado_protocol::frame::from_postcard;
-use cortado_protocol::outbox::{Position, Probe};
-use cortado_protocol::stream::{LetterFilter, Place};
+use cortado_protocol::stream::Place;
 use cortado_protocol::view::{BatchSet, ViewId};
 use cortado_protocol::{Coverage, Edge, PartOf};
-use cortado_stream::compaction::{Compacted, Contents, Holds, KeptLetter, PartTerms};
+use cortado_stream::compaction::{Compacted, Contents, Holds, KeptLetter};
 use cortado_stream::{
     Attachment, Checkpoint, Compressed, EncodedRound, OutputBatch, OutputEntry, delta_identity,
 };
-use cortado_views::{FoldRequest, Folded, Manifest, Pinned, Scope};
+use cortado_views::{Manifest, Pinned};
 use golden::{Format, Golden};
 use hostile::views::SAMPLE;
 use serde::de::DeserializeOwned;
