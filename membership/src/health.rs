@@ -164,7 +164,7 @@ impl Reports {
             // What a node says of itself explains more.
             let is_it = |member: &&mut Member| member.identity.id == node;
             let found = view.members.iter_mut().find(is_it);
-            if let Some(member) = found.filter(|member| member.state == MemberState::Alive) {
+            if let Some(member) = found.filter(|member| member.state.is_live()) {
                 let for_s = duration_s(now, since);
                 member.state = MemberState::Ill(Ill { illness: Illness::Unreached, for_s });
             }

@@ -137,7 +137,7 @@ impl Supervisor {
                 target.phase = Phase::Idle;
             }
             target.down = is_down;
-            if !matches!(member.state, MemberState::Ill(ill) if ill.illness.needs_restart()) {
+            if !member.state.is_unfit() {
                 target.says_ill_since = None;
             } else if target.says_ill_since.is_none() {
                 target.says_ill_since = Some(now);

@@ -20,8 +20,21 @@ pub enum MemberState {
     /// Did not answer, directly or through others. A hint, never a proof. Or it does not serve yet:
     /// see [`Identity::starting`].
     Down,
-    /// Serves, but reports that something is wrong with it: it gets no roles.
+    /// Serves, but reports that something is wrong with it: it gets no roles, unless that is its clock.
     Ill(Ill),
+}
+
+impl MemberState {
+    /// Whether it is ill, and can't work. A node with a wrong clock can, since its core goes by the time of the majority.
+    #[must_use]
+    pub fn is_unfit(self) -> bool {
+        matches!(self, Self::Ill(ill) if ill.illness.needs_restart())
+    }
+
+    /// Whether it takes roles.
+    pub(crate) fn is_live(self) -> bool {
+        matches!(self, Self::Alive | Self::Ill(_)) && !self.is_unfit()
+    }
 }
 
 impl From<MemberState> for client::MemberState {
@@ -69,10 +82,10 @@ impl View {
         self.members.get(place)
     }
 
-    /// Nodes that may own something: alive, well and not draining. Ordered by name.
+    /// Nodes that may own something: alive, fit and not draining. Ordered by name.
     #[must_use]
     pub fn live(&self) -> Vec<NodeId> {
-        self.ids(|state| state == MemberState::Alive)
+        self.ids(MemberState::is_live)
     }
 
     /// Nodes that answer: alive, ill or draining. Ordered by name.

@@ -221,7 +221,10 @@ fn a_restarted_node_is_back_at_once_whatever_its_clock_says() {
 fn only_a_node_whose_clock_is_far_from_an_agreeing_majority_is_ill() {
     let ill = |world: &World| {
         let views = world.nodes.iter().filter_map(|node| Some(node.member.as_ref()?.view()));
-        Vec::from_iter(views.map(|view| view.reachable().len() - view.live().len()))
+        let is_ill = |state| matches!(state, cortado_membership::MemberState::Ill(_));
+        Vec::from_iter(
+            views.map(|view| view.members.iter().filter(|member| is_ill(member.state)).count()),
+        )
     };
     for seed in 0..24 {
         let _run = Run(seed, "only_a_node_whose_clock_is_far_from_an_agreeing_majority_is_ill");
@@ -232,7 +235,12 @@ fn only_a_node_whose_clock_is_far_from_an_agreeing_majority_is_ill() {
         let is_ill = count > 2 && world.nodes[0].skew_ms.abs() > 30_000;
         assert_eq!(ill(&world), vec![usize::from(is_ill); count]);
         let first = world.nodes[0].id;
-        assert_eq!(world.member(count - 1).view().live().contains(&first), !is_ill);
+        let view = world.member(count - 1).view();
+        assert_eq!(
+            view.get(first).unwrap().state == cortado_membership::MemberState::Alive,
+            !is_ill
+        );
+        assert_eq!(view.live().len(), count, "it keeps its roles");
         world.nodes[0].skew_ms = 0;
         world.run_for(ms(6_000));
         assert_eq!(ill(&world), vec![0; count]);

@@ -124,6 +124,7 @@ fn a_coordinator_whose_clock_is_behind_stops_no_spending_at_other_nodes() {
     };
     assert_eq!(spend("at once"), json!([[1]]));
     await_blame(&meter, &slow);
+    assert_eq!(meter.cluster.coordinator(&meter.job()), slow, "it keeps its roles");
     assert_eq!(spend("later"), json!([[1]]));
     let metrics = meter.cluster.http(&meter.node).get("/metrics").body;
     let is_blame = |line: &str| {

@@ -27,7 +27,7 @@ pub struct Members {
     pub views: Vec<MemberView>,
     /// All members in the view, whether they answer or not, ordered by id.
     pub known: Vec<NodeId>,
-    /// Members that answer and report that they are ill, ordered by id.
+    /// Members that answer and report that they can't work, ordered by id.
     pub ill: Vec<NodeId>,
     /// For each member, the nodes that report that they do not reach it.
     pub unreached: BTreeMap<NodeId, Vec<NodeId>>,
@@ -67,7 +67,7 @@ impl Members {
             jobs: None,
             reason: reason(member),
         });
-        let ill = view.members.iter().filter(|m| matches!(m.state, MemberState::Ill(_)));
+        let ill = view.members.iter().filter(|member| member.state.is_unfit());
         Self {
             version: view.version,
             live: view.live(),
