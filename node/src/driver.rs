@@ -298,8 +298,8 @@ impl Driver {
                 self.keeper.write_from(&file.name(), Some(ticket), offset, bytes);
             }
             Effect::Run(id, task) => self.workers.run(id, *task),
-            Effect::Deliver { ticket, job, target, key, body } => {
-                self.webhooks.deliver((ticket, job), target, key, body);
+            Effect::Deliver { ticket, job, target, key, body, unix_ms } => {
+                self.webhooks.deliver((ticket, job), target, (key, body), unix_ms);
             }
             Effect::Reply(ticket, mut response, tail) => {
                 // The core knows the members, and the membership knows the supervisor.

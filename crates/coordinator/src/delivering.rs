@@ -143,7 +143,7 @@ impl Stream {
             let is_signed = !(seeds.is_empty() && delivery.webhook.needs_seed());
             let target = Target { webhook: Arc::clone(&delivery.webhook), seeds, is_admins };
             if !is_paused && is_signed {
-                send_due(facts.now, out, (job, &target), names_stream, delivery);
+                send_due(facts, out, (job, &target), names_stream, delivery);
             }
             if !delivery.is_reading && delivery.has_room() && letters.len() < LETTERS {
                 let (number, after) = (delivery.number, delivery.ahead.clone());
@@ -299,7 +299,7 @@ impl Streams {
 
 /// Begins the attempts that are due. With `names_stream`, the id of each row begins with that of the stream.
 fn send_due(
-    now: Duration,
+    &Facts { now, wall_ms, .. }: &Facts,
     out: &mut Outbox,
     (job, target): (JobId, &Target),
     names_stream: bool,
@@ -321,7 +321,7 @@ fn send_due(
         sending.attempt = Some((ticket, now));
         let key = if names_stream { format!("{job}/{}", sending.key) } else { sending.key.clone() };
         let body = sending.row.json.clone();
-        out.effect(Effect::Deliver { ticket, job, target, key, body });
+        out.effect(Effect::Deliver { ticket, job, target, key, body, unix_ms: wall_ms });
     }
 }
 

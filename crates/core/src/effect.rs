@@ -66,6 +66,8 @@ pub enum Effect {
         key: String,
         /// The row, a JSON object.
         body: String,
+        /// The time of the attempt, by the cluster's clocks if this node's is wrong.
+        unix_ms: u64,
     },
     /// Run this task and answer [`crate::Input::TaskDone`].
     Run(u64, Box<Task>),

@@ -8,7 +8,6 @@ use ring::{digest, hmac};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 
 use crate::network::post::{Authorities, Gate, Post};
-use crate::system::clock::unix_ms;
 
 /// The outcome of an attempt.
 pub struct Delivered {
@@ -40,12 +39,18 @@ impl Webhooks {
         (Self { of_admins: post(true), of_clients: post(false), done }, delivered)
     }
 
-    /// Sends a row.
-    pub fn deliver(&self, (ticket, job): (u64, JobId), target: Target, key: String, body: String) {
+    /// Sends a row, which has a key and a body, and is signed for this time.
+    pub fn deliver(
+        &self,
+        (ticket, job): (u64, JobId),
+        target: Target,
+        (key, body): (String, String),
+        unix_ms: u64,
+    ) {
         let post = if target.is_admins { &self.of_admins } else { &self.of_clients };
         let (post, done) = (post.clone(), self.done.clone());
         tokio::spawn(async move {
-            let headers = headers(&target, key, unix_ms() / 1000, &body);
+            let headers = headers(&target, key, unix_ms / 1000, &body);
             let result = post.json(&target.webhook.url, &headers, body.into()).await;
             // The node may be stopping.
             let _ = done.send(Delivered { ticket, job, result });
