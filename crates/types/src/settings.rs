@@ -48,7 +48,7 @@ pub struct Settings {
     pub dialect: Dialect,
     /// The name of the zone in which instants have their days; `None` is UTC.
     pub zone: Option<String>,
-    /// Whether the dialect `postgres` is that of protocol 25. What release 0.2.0 has stored keeps its meaning.
+    /// Whether the dialect `postgres` is the revised one. What release 0.2.0 has stored keeps its meaning.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_revised: bool,
 }

@@ -12,13 +12,13 @@ use crate::program::{Node, NodeId, Op};
 use crate::signature::Param;
 
 impl Compiler<'_> {
-    /// Refuses a construct that older nodes and TOML plans do not know.
+    /// Refuses a construct that version 1 of SQL does not have.
     pub(super) fn only_in_sql(&mut self, construct: &str) -> Result<(), CompileError> {
         if self.program.is_corrected() {
             return Ok(());
         }
         Err(CompileError::unsupported(format!(
-            "{construct} is not supported in a TOML plan, or while the cluster has nodes of an older release"
+            "{construct} is not supported in a TOML plan, or in a job of release 0.1"
         )))
     }
 
