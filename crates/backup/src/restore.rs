@@ -52,8 +52,8 @@ struct Fit {
 /// Restores the backup with this id, or the newest one, into the cluster of an admin's session.
 ///
 /// # Errors
-/// [`Error::Conflict`] if a name is taken, unless the restore `skips_existing` ones, or if the backup needs a newer
-/// protocol. [`Error::Incomplete`] names a damaged or missing file.
+/// [`Error::Conflict`] if a name is taken, unless the restore `skips_existing` ones, or if a table lacks what a default
+/// or a foreign key needs. [`Error::Incomplete`] names a damaged or missing file.
 pub async fn restore(
     cluster: &dyn Requests,
     session: &mut Session,

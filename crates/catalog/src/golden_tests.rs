@@ -15,10 +15,10 @@ use golden::{Format, Golden};
 use crate::journal::Record;
 use crate::log::StoredLog;
 use crate::message::{
-    Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Position, Raft, Report, Snapshot,
+    Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Raft, Report, Snapshot,
 };
 use crate::storage::{File, FileLog, Identity};
-use crate::terms::Terms;
+use crate::terms::{Position, Terms};
 use crate::voter_id::{Configuration, VoterId};
 use crate::{Change, Phase, Released, Replica, State, Table};
 

@@ -11,8 +11,9 @@ use noraft::Action;
 
 use crate::leader::Leader;
 use crate::log::Log;
-use crate::message::{Epoch, Held, Lag, Message, Outgoing, Position, Raft, Snapshot, Synced};
+use crate::message::{Epoch, Held, Lag, Message, Outgoing, Raft, Snapshot, Synced};
 use crate::state::State;
+use crate::terms::Position;
 use crate::view::View;
 use crate::voter_id::{VoterId, hash};
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use cortado_protocol::NodeId;
 
 use crate::log::Log;
-use crate::message::{Message, Outgoing, Position, Synced};
+use crate::message::{Message, Outgoing, Synced};
+use crate::terms::Position;
 use crate::view::View;
 use crate::voter_id::{Configuration, VoterId};
 use crate::voters::{self, Claim};

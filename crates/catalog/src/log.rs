@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchSize, encoded_len};
 use crate::change::Change;
-use crate::message::{Entry, Position, Raft, Snapshot};
+use crate::message::{Entry, Raft, Snapshot};
 use crate::state::State;
-use crate::terms::{self, Terms};
+use crate::terms::{self, Position, Terms};
 use crate::voter_id::{Configuration, VoterId};
 
 /// Applied entries that are kept for followers. One that is further behind gets a snapshot.

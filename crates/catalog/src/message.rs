@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::adoption::Released;
 use crate::change::Change;
 use crate::state::State;
-use crate::terms::Terms;
+use crate::terms::{Position, Terms};
 use crate::voter_id::{Configuration, VoterId};
 
 /// The number of an epoch, and of the attempt to begin it.
@@ -24,13 +24,6 @@ pub(crate) struct Epoch {
     /// A random number, which all epochs of a catalog share.
     pub(crate) catalog: u64,
     pub(crate) ballot: Ballot,
-}
-
-/// A place in the log. The greater end belongs to the newer log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Position {
-    pub(crate) term: u64,
-    pub(crate) index: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

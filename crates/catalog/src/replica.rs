@@ -16,10 +16,11 @@ use crate::group::Group;
 use crate::journal::{self, Journal};
 use crate::lag::LagReports;
 use crate::log::{Log, StoredLog};
-use crate::message::{Envelope, Message, Outgoing, Position};
+use crate::message::{Envelope, Message, Outgoing};
 use crate::requests::Requests;
 use crate::state::State;
 use crate::storage::{File, FileLog, Identity, Storage, Version};
+use crate::terms::Position;
 use crate::view::View;
 use crate::voter_id::VoterId;
 

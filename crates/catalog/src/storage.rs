@@ -12,8 +12,8 @@ use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::log::{Log, StoredLog};
-use crate::message::{Ballot, Envelope, Epoch, Message, Position, Raft};
-use crate::terms::Terms;
+use crate::message::{Ballot, Envelope, Epoch, Message, Raft};
+use crate::terms::{Position, Terms};
 use crate::voter_id::VoterId;
 
 /// Most messages that wait for the disk. Further ones are lost, as on a network.

@@ -8,12 +8,17 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use crate::message::Position;
-
 /// So many of the last terms are kept.
 const KEPT: usize = 1_024;
 /// Most terms that an election leaves out.
 pub(crate) const STEP: u64 = 1 << 20;
+
+/// A place in the log. The greater end belongs to the newer log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+}
 
 /// The first known position of each term, the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

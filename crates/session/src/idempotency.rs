@@ -5,13 +5,12 @@
 
 mod marks;
 mod restoring;
+mod table;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cortado_engine::Type;
-use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, StoredColumn, quoted};
-use cortado_protocol::catalog::{Keys, Object};
+use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, quoted};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
 use serde_json::{Value, json};
@@ -19,23 +18,12 @@ use serde_json::{Value, json};
 use self::marks::{UNDONE, mark};
 pub use self::restoring::SavedKeys;
 pub(crate) use self::restoring::restore_keys;
+pub use self::table::TABLE;
+use self::table::keys_of;
 use crate::tables::Table;
 use crate::work::work_of;
 use crate::{Answer, Event, Run, StatementContext};
 
-/// The name of each caller's table of idempotency keys.
-pub const TABLE: &str = "\0requests";
-/// Hashes of the key and of the script, the first statement of the transaction, Unix seconds, JSON, the id of a load, and
-/// [`marks`].
-const COLUMNS: [(&str, Type); 7] = [
-    ("id", Type::Text),
-    ("script", Type::Text),
-    ("place", Type::Int),
-    ("made", Type::Int),
-    ("answers", Type::Text),
-    ("job", Type::Text),
-    ("marks", Type::Text),
-];
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// Most bytes of a key.
 const KEY_BYTES: usize = 255;
@@ -84,25 +72,6 @@ async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>
     ];
     let owner = run.txn.me();
     Ok(Some((hashes, keys_of(run, owner).await?)))
-}
-
-/// The table of a caller's keys, which may be new.
-async fn keys_of(run: &mut Run<'_>, owner: String) -> Result<Table, Error> {
-    let is_own = |object: &&Object| object.owner == owner;
-    let listed = run.txn.catalog().await?.named(TABLE).find(is_own).map(|object| object.id);
-    if let Some(id) = listed {
-        return run.txn.table(id, &Keys::NONE).await.map(with_all_columns);
-    }
-    let id = run.txn.new_id().await?.job();
-    Ok(with_all_columns(Table { id, name: TABLE.to_owned(), owner, ..Table::default() }))
-}
-
-/// Adds the columns that a table of keys lacks, because it is new or of an earlier release.
-fn with_all_columns(mut table: Table) -> Table {
-    let lacking = COLUMNS.into_iter().skip(table.columns.len());
-    table.columns.extend(lacking.map(|(name, ty)| StoredColumn::new(name, ty)));
-    table.columns[0].constraints.key = Some(0);
-    table
 }
 
 /// The answers of the transaction that begins with this statement, if it is committed already.

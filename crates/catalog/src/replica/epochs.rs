@@ -8,9 +8,9 @@ use super::Replica;
 use crate::adoption::Released;
 use crate::group::Group;
 use crate::log::{Log, StoredLog};
-use crate::message::{Ballot, Envelope, Epoch, Founding, Message, Position, Report, Snapshot};
+use crate::message::{Ballot, Envelope, Epoch, Founding, Message, Report, Snapshot};
 use crate::state::State;
-use crate::terms::Terms;
+use crate::terms::{Position, Terms};
 use crate::view::View;
 use crate::voter_id::{Configuration, VoterId, hash};
 

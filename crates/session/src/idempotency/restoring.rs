@@ -11,7 +11,7 @@ use cortado_protocol::catalog::{Keys, Object};
 use cortado_sdk::Error;
 
 use super::marks::{Restore, UNKNOWN, name_hash};
-use super::{TABLE, keys_of, with_all_columns};
+use super::table::{TABLE, keys_of, with_all_columns};
 use crate::Run;
 use crate::tables::Table;
 use crate::work::work_of;
