@@ -182,7 +182,7 @@ fn a_watermark_from_the_future_retires_only_what_is_old_by_the_clocks_of_a_major
         bench.facts.wall_ms = own_ms;
         bench.streams.all.values_mut().for_each(|stream| stream.retiring = None);
         while bench.out.next().is_some() {}
-        bench.drive();
+        let _ = bench.drive();
         std::iter::from_fn(|| bench.out.next()).find_map(|out| match out {
             Out::Send(_, PeerMessage::Retire { before_ms, due_ms, .. }, _) => {
                 Some((before_ms, due_ms))

@@ -7,9 +7,9 @@ mod watched;
 use std::sync::{Arc, Mutex};
 
 use cortado_log::{FORMAT_VERSION, Fate, MemStorage, StateFiles, Unsynced};
+use cortado_protocol::JobId;
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::frame::{from_postcard, to_postcard};
-use cortado_protocol::{JobId, PROTOCOL_VERSION};
 use cortado_upgrade::{Formats, UpgradeError};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

@@ -9,7 +9,7 @@ use cortado_engine::stages::{Computed, Output, Source as Read, Stages};
 use cortado_engine::{Durability, Mapped};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::job::Manifest;
-use cortado_protocol::{Edge, EntryKey, Slot, SlotSet};
+use cortado_protocol::{Edge, EntryKey, SlotSet};
 
 use crate::corpus::{ALL_SLOTS, Corpus, SLOTS, TABLES};
 use crate::values::JOB;

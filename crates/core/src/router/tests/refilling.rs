@@ -23,10 +23,9 @@ impl Bench {
         }
     }
 
-    /// This protocol is in force.
-    fn under(mut self, protocol: u32) -> Self {
+    /// A second after its start.
+    fn settled(mut self) -> Self {
         self.idle(1);
-        self.core.facts.agreement.fix(protocol);
         self
     }
 
@@ -79,7 +78,7 @@ fn disk_status(vouches: bool) -> PeerMessage {
 
 #[test]
 fn a_recovery_ends_with_the_proofs_of_all_members_and_never_by_time() {
-    let mut bench = Bench::new(1).under(24);
+    let mut bench = Bench::new(1).settled();
     bench.hear_next("b", PeerMessage::LogLost);
     bench.idle(1);
     assert_eq!(["b", "b", "c"].map(|peer| bench.answers_refill(peer)), [RefillStep::Void; 3]);
@@ -96,7 +95,7 @@ fn a_recovery_ends_with_the_proofs_of_all_members_and_never_by_time() {
 
 #[test]
 fn a_second_loss_during_a_refill_needs_new_proofs() {
-    let mut bench = Bench::new(1).under(24);
+    let mut bench = Bench::new(1).settled();
     bench.core.on_own_loss();
     bench.idle(2);
     for peer in ["b", "c", "b"] {
@@ -112,7 +111,7 @@ fn a_second_loss_during_a_refill_needs_new_proofs() {
 #[test]
 fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
     let (bench, job) = coordinator_of_a_job();
-    let mut bench = bench.under(24);
+    let mut bench = bench.settled();
     let page = bench.has_tombstone();
     let wiped = hello("b", 2);
     bench.input(Input::Inbound(conn_of("b"), wiped.clone()));
@@ -138,7 +137,7 @@ fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
 
 #[test]
 fn a_drain_ends_when_the_others_have_the_tombstones() {
-    let mut bench = Bench::new(1).under(24);
+    let mut bench = Bench::new(1).settled();
     let page = bench.has_tombstone();
     bench.input(Input::Drain);
     let live = ["b", "c"].map(node).to_vec();
@@ -154,7 +153,7 @@ fn a_drain_ends_when_the_others_have_the_tombstones() {
 #[test]
 fn a_member_that_is_forgotten_or_leaves_while_it_recovers_makes_the_others_recover() {
     let vouches_after = |is_recovering: bool, barred| {
-        let mut bench = Bench::new(1).under(24);
+        let mut bench = Bench::new(1).settled();
         bench.hear_next("c", disk_status(!is_recovering));
         let news = RosterNews { departed: vec![(node("c"), 1)], barred, ..RosterNews::default() };
         bench.hear_next("b", PeerMessage::Roster(news));
