@@ -283,6 +283,14 @@ pub(crate) async fn dead(
     let place = Place::from_text(&id);
     let place =
         place.ok_or_else(|| Refused::not_found(format!("there is no dead letter '{id}'")))?;
+    // At such a place is a row of any output, which may be that of a view.
+    if place.edge.is_output()
+        && matches!(caller.role, Role::Client | Role::Member)
+        && site.local_rights(&caller).await?.owns(job) != Some(true)
+    {
+        let message = "only the stream's owner gets a row that was not delivered; read its output";
+        return Err(Refused::new(StatusCode::FORBIDDEN, message));
+    }
     match site.ask(ClientRequest::Stream(job, StreamRequest::Dead(place))).await? {
         (ClientResponse::Stream(StreamResponse::Dead { reason, path }), raw) => {
             let raw = String::from_utf8_lossy(&raw).into_owned();

@@ -86,6 +86,33 @@ fn a_former_owner_keeps_nothing_of_a_stream_and_the_new_one_has_all() {
 }
 
 #[test]
+fn a_grant_of_a_stream_shows_nothing_of_its_views() {
+    let cluster = Cluster::up(1);
+    let (gateway, shop) = (Who::gateway(&cluster), Who::new(&cluster, "shop", "client"));
+    gateway.sql("GRANT USAGE ON SCHEMA billing TO shop; GRANT INSERT ON billing.usage TO shop");
+    let events = |verb: &str| shop.command(&["events", verb, "--stream", "billing.usage"]).run();
+    let status = events("status").ok().stdout;
+    assert!(!status.contains("billing.totals"), "{status}");
+    shop.ask(
+        Door::Command,
+        "INSERT INTO billing.usage VALUES ('s', '2025-10-07 09:17', 'acme', 1)",
+    )
+    .unwrap();
+    assert_eq!(gateway.sql(TOTAL), "4250");
+
+    gateway.sql("GRANT SELECT ON billing.usage TO shop");
+    events("check").exits(2, &["must be owner of stream billing.usage"]);
+    let cursor = wait_for("a row of the view", 30, || {
+        let rows = gateway.send("GET", "/api/v1/streams/billing.usage/billing.totals", "").body;
+        Some(rows.split_once(r#""cursor":""#)?.1.split_once('"')?.0.to_owned())
+    });
+    let (edge, _) = cursor.split_once('.').unwrap();
+    let path = format!("/api/v1/streams/billing.usage/dead/{edge}-0-0");
+    assert_eq!(shop.send("GET", &path, "").status, 403);
+    assert_ne!(gateway.send("GET", &path, "").status, 403);
+}
+
+#[test]
 fn a_view_that_a_node_remembers_is_denied_to_its_former_owner() {
     let cluster = Cluster::up(1);
     let (old, boss) = (Who::new(&cluster, "old", "client"), Who::new(&cluster, "boss", "admin"));

@@ -383,8 +383,9 @@ impl Known {
 fn map(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     let (plan, header) = (&known.plan, &batch.header);
     let (caller, JobSpec { job, owner, .. }) = (&batch.caller, &plan.spec);
+    let need = header.stream.as_ref().map_or(Need::Own, |head| Need::to_publish(head.edge()));
     let allowed = match plan.stream {
-        Some(_) => facts.check_right(caller, (*job, owner), (Right::Change, Need::Post)),
+        Some(_) => facts.check_right(caller, (*job, owner), (Right::Change, need)),
         None => caller.may_with(Right::Change, owner),
     };
     if let Err(refused) = allowed {

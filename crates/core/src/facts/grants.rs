@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use cortado_catalog::State;
 use cortado_engine::sql::{EVERYONE, Privileges};
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, NameId, schema_of};
 use cortado_protocol::client::{ClientError, ClientRequest};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::ViewRequest;
+use cortado_protocol::{Edge, JobId};
 use serde::Deserialize;
 
 use super::Facts;
@@ -51,23 +51,32 @@ impl<'r> Need<'r> {
             | StreamRequest::SchemaSet(_)
             | StreamRequest::Coverage { .. }
             | StreamRequest::Latest { .. }
-            | StreamRequest::View(ViewRequest::List | ViewRequest::Workers) => Self::Know,
+            | StreamRequest::View(ViewRequest::Workers) => Self::Know,
             StreamRequest::Rows { output, .. } => Self::Output(output),
+            // At such a place is a row of any output, which may be that of a view.
+            StreamRequest::Dead(place) if place.edge.is_output() => Self::Own,
             StreamRequest::Dead(_)
             | StreamRequest::Events { .. }
             | StreamRequest::Cut { .. }
             | StreamRequest::Parts
             | StreamRequest::Part(..)
             | StreamRequest::View(
-                ViewRequest::Definition(_)
+                ViewRequest::List
                 | ViewRequest::Options(_)
                 | ViewRequest::Current(_)
                 | ViewRequest::Gaps,
             ) => Self::Read,
-            StreamRequest::Open(_) | StreamRequest::OpenBulk(_) => Self::Post,
-            // A grantee's SQL runs in a node, which checks each statement.
+            StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher) => {
+                Self::to_publish(publisher.edge())
+            }
+            // A grantee's SQL runs in a node, which checks each statement. A view's definition has the rows of the tables that it joins.
             _ => Self::Own,
         }
+    }
+
+    /// That of a publisher with this edge. The batches of statements can also correct and delete events.
+    pub(crate) const fn to_publish(edge: Edge) -> Self {
+        if edge.is_statement() { Self::Own } else { Self::Post }
     }
 }
 
@@ -243,10 +252,34 @@ impl Facts {
 #[cfg(test)]
 mod tests {
     use cortado_protocol::catalog::NameState;
+    use cortado_protocol::stream::Place;
     use cortado_protocol::view::ViewId;
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn no_grant_of_a_stream_reaches_corrections_joined_tables_or_the_rows_of_views() {
+        let (posts, outbox) = (
+            Edge::publisher("shop", 0),
+            Edge::publisher(&Edge::name_of_lane(1), Edge::FIRST_OUTBOX),
+        );
+        let corrections = Edge::publisher(&Edge::name_of_lane(0), 0);
+        assert_eq!(
+            [posts, outbox, corrections].map(Need::to_publish),
+            [Need::Post, Need::Own, Need::Own]
+        );
+        let dead = |edge| StreamRequest::Dead(Place { edge, batch: 0, position: 0 });
+        for (wanted, need) in [
+            (dead(posts), Need::Read),
+            (dead(Edge::output("node-1".parse().unwrap(), 1)), Need::Own),
+            (StreamRequest::View(ViewRequest::List), Need::Read),
+            (StreamRequest::View(ViewRequest::Definition(ViewId(1))), Need::Own),
+        ] {
+            let request = ClientRequest::Stream(JobId::v7(1, 2), wanted);
+            assert_eq!(Need::of(&request), need, "{request:?}");
+        }
+    }
 
     #[test]
     fn a_stream_that_was_given_away_obeys_its_owner_and_its_grants_and_not_its_keeper() {
