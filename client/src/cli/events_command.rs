@@ -181,7 +181,12 @@ async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream,
     let has_columns = history::plan(cluster, job).await?.has_columns();
     let report = async || {
         let report = Stream::new(name, job, &stream::status(cluster, job).await?);
-        let views = if has_columns { Some(views::list(cluster, job).await?) } else { None };
+        let views = if has_columns { Some(views::list(cluster, job).await) } else { None };
+        let views = match views.transpose() {
+            // A caller that may only post does not get them.
+            Err(Error::BadInput(_)) => None,
+            views => views?,
+        };
         Ok::<_, Error>(report.with_views(views))
     };
     let (first, began) = (report().await?, Instant::now());
