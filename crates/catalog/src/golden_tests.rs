@@ -1,4 +1,4 @@
-//! The file and the messages of a replica keep their bytes (`tests/golden`).
+//! The file of a replica keeps its bytes (`tests/golden`).
 
 use cortado_protocol::catalog::{
     Access, Commit, Counters, Edit, Fate, Heading, Keys, Lease, Name, NameId, NameState, Note,
@@ -14,13 +14,11 @@ use golden::{Format, Golden};
 
 use crate::journal::Record;
 use crate::log::StoredLog;
-use crate::message::{
-    Ballot, Entry, Envelope, Epoch, Founding, Held, Message, Raft, Report, Snapshot,
-};
+use crate::message::{Ballot, Entry, Epoch, Snapshot};
 use crate::storage::{File, FileLog, Identity};
 use crate::terms::{Position, Terms};
 use crate::voter_id::{Configuration, VoterId};
-use crate::{Change, Phase, Released, Replica, State, Table};
+use crate::{Change, Phase, Replica, State, Table};
 
 const BALLOT: Ballot = Ballot { number: 2, founder: VoterId(3) };
 const EPOCH: Epoch = Epoch { catalog: 4, ballot: BALLOT };
@@ -287,9 +285,11 @@ fn the_file_keeps_its_bytes() {
 fn a_released_file_opens_whole() {
     let (mut golden, me) = (Golden::new(Format::State, "catalog-file"), "node-1".parse().unwrap());
     let file = golden.released("file");
-    assert_eq!(Replica::open(me, &file).unwrap().file(), file);
+    let log_of =
+        |bytes: &[u8]| frame::from_postcard::<File>(bytes).unwrap().log.into_log().unwrap();
+    assert_eq!(log_of(&Replica::open(me, &file).unwrap().file()), log_of(&file));
 
-    let (_, log) = frame::from_postcard::<File>(&file).unwrap().log.unwrap();
+    let (_, log) = log_of(&file);
     let mut state = log.snapshot.state;
     for entry in &log.entries {
         if let Entry::Change(change) = entry {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cortado_catalog::{Change, Journal, Lag, Output, Released, Replica, State, Table, View};
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::part::PartId;
-use cortado_protocol::{JobId, NodeId, PROTOCOL_VERSION};
+use cortado_protocol::{JobId, NodeId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
