@@ -23,6 +23,7 @@ use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::{Error, Timing, files};
 pub use folder::CLIENT_PORT;
 use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
+pub(crate) use grow::lone_configurations;
 pub use grow::{NewNode, add_node};
 use host::{Host, check_different, check_names};
 pub use renew::{Renewed, renew};
@@ -402,6 +403,38 @@ mod tests {
         let key = fs::read(last.join("node.key")).unwrap();
         assert_eq!((start(2), start(4)), (grown.clone(), grown));
         assert_eq!(fs::read(last.join("node.key")).unwrap(), key);
+    }
+
+    #[test]
+    fn a_node_that_has_begun_alone_waits_for_another_once_the_cluster_has_grown() {
+        let root = tempfile::tempdir().unwrap();
+        let [kept, added, host] = ["kept", "added", "host"].map(|name| root.path().join(name));
+        let expected = |folder: &Path| settings(folder)["expected_nodes"].as_integer();
+        let first = kept.join("node-1");
+        let start = |nodes| init(&kept, &Options { once: true, ..options(nodes) }).unwrap();
+        for _ in 0..2 {
+            start(1);
+            assert_eq!(expected(&first), Some(1));
+        }
+        let alone = fs::read_to_string(first.join(CONFIG)).unwrap();
+        start(3);
+        // The first catalog needs as many nodes that expect the fewest members as they expect.
+        let all = ["node-1", "node-2", "node-3"].map(|node| expected(&kept.join(node)));
+        assert_eq!(all, [Some(2); 3]);
+
+        // The file as it still is in a cluster that has grown earlier, and on the node's host.
+        fs::create_dir(&host).unwrap();
+        for (folder, named) in [(&first, Vec::new()), (&host, vec![host.clone()])] {
+            fs::write(folder.join(CONFIG), &alone).unwrap();
+            assert!(renew(&kept, &named, &[]).unwrap()[0].settings);
+            assert_eq!(expected(folder), Some(2));
+        }
+
+        init(&added, &options(1)).unwrap();
+        assert_eq!(lone_configurations(&added).unwrap(), [added.join("node-1").join(CONFIG)]);
+        add_node(&added, &new_node("east", "10.0.0.4"), &root.path().join("east")).unwrap();
+        assert_eq!(expected(&added.join("node-1")), Some(2));
+        assert!(lone_configurations(&added).unwrap().is_empty());
     }
 
     #[test]

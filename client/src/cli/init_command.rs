@@ -7,7 +7,7 @@ use serde_json::json;
 use super::args::{GlobalArguments, InitArguments, NewNodeArguments};
 use super::output::{self, Output};
 use crate::Error;
-use crate::init::{Made, NewNode, Options, Renewed, add_node, init};
+use crate::init::{Made, NewNode, Options, Renewed, add_node, init, lone_configurations};
 
 pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error> {
     let Some(dir) = arguments.dir else { return Ok(()) };
@@ -55,7 +55,17 @@ pub(super) fn node(
 ) -> Result<(), Error> {
     let NewNodeArguments { name, host, out, dir, published, published_http, like } = arguments;
     let node = NewNode { name, host, published, published_http, like };
-    let seeds = add_node(&cluster_folder(dir, global)?, &node, &out)?;
+    let dir = cluster_folder(dir, global)?;
+    // What is wrong with the folder, the next call says better.
+    let lone = lone_configurations(&dir).unwrap_or_default();
+    let seeds = add_node(&dir, &node, &out)?;
+    for file in lone {
+        output::note(&format!(
+            "{} has changed: copy it to its host once {name} has joined. Otherwise that node begins a cluster of \
+             its own after the loss of its disk",
+            file.display()
+        ));
+    }
     output.show(&json!({ "node": name, "dir": out, "join": seeds }), |_| {
         format!(
             "{name} is in {}: copy the folder to {} and start `cortado-node --config node.toml` there;\n\

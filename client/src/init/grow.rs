@@ -14,8 +14,8 @@ use toml::{Table, Value};
 use super::folder::{CLIENT_PORT, CONFIG, check_empty, node_folders, read_settings, write_node};
 use super::host::{Host, check_different};
 use super::settings::Settings;
-use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
+use crate::{Error, files};
 
 /// A node to add.
 #[derive(Clone, Debug)]
@@ -33,6 +33,7 @@ pub struct NewNode {
 }
 
 /// Writes the certificate and the configuration of a node into `out`, and adds the node to the profile in `dir`.
+/// A lone node's configuration in `dir` is changed to wait for the new one.
 /// Returns the node's seeds, of which one must run at its first start.
 ///
 /// # Errors
@@ -63,8 +64,22 @@ pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, E
     write_node(out, node.name, &authorities, &settings.to_string())?;
     let port = settings.get("client_port").and_then(Value::as_integer);
     let port = port.and_then(|port| port.try_into().ok()).unwrap_or(CLIENT_PORT);
+    let expected = settings.get("expected_nodes").and_then(Value::as_integer);
+    let expected = expected.and_then(|nodes| u16::try_from(nodes).ok()).unwrap_or(u16::MAX);
+    for file in lone_configurations(dir)? {
+        let mut first = read_settings(&file)?;
+        first.expect_others(expected);
+        files::replace(&file, first.text().as_bytes())
+            .map_err(|source| Error::io("write", &file, source))?;
+    }
     list_node(profile, node, host.with_port(port))?;
     Ok(seeds)
+}
+
+/// The files in `dir` of nodes that were made for a cluster of their own. [`add_node`] changes them.
+pub(crate) fn lone_configurations(dir: &Path) -> Result<Vec<PathBuf>, Error> {
+    let lone = configurations(dir)?.into_iter().filter(|other| other.settings.is_lone());
+    Ok(lone.map(|other| other.file).collect())
 }
 
 /// Adds a node to the profile.

@@ -59,10 +59,25 @@ pub fn renew(
         }
     };
     let nodes = folders.into_iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    let grown_to = grown_to(dir, &cluster, nodes.iter().map(|(.., settings)| settings))?;
     let renew = |(folder, node, settings): (PathBuf, NodeId, Settings)| {
-        renew_node(dir, (&folder, node), settings, http_hosts)
+        renew_node(dir, (&folder, node), settings, http_hosts, grown_to)
     };
     nodes.into_iter().map(renew).collect()
+}
+
+/// The members that the first added nodes wait for, if these configurations or those in `dir` show that the cluster has
+/// more than one node.
+fn grown_to<'s>(
+    dir: &Path,
+    cluster: &str,
+    named: impl Iterator<Item = &'s Settings>,
+) -> Result<Option<u16>, Error> {
+    let in_dir = node_folders(dir)?.into_iter();
+    let in_dir = in_dir.filter_map(|folder| read_settings(&folder.join(CONFIG)).ok());
+    let in_dir = in_dir.filter(|settings| settings.string("cluster") == Some(cluster));
+    let expected = in_dir.filter_map(|settings| settings.expected_nodes());
+    Ok(expected.chain(named.filter_map(Settings::expected_nodes)).filter(|nodes| *nodes > 1).min())
 }
 
 fn renew_node(
@@ -70,10 +85,14 @@ fn renew_node(
     (folder, node): (&Path, NodeId),
     mut settings: Settings,
     http_hosts: &[String],
+    grown_to: Option<u16>,
 ) -> Result<Renewed, Error> {
     let (file, before) = (folder.join(CONFIG), settings.text().to_owned());
     settings.renew();
     settings.add_hosts(http_hosts);
+    if let Some(members) = grown_to {
+        settings.expect_others(members);
+    }
     // Names are given for a node that a variable opens, as on Kubernetes.
     let is_open = settings.is_open() || !http_hosts.is_empty();
     let mut renewed = Renewed {

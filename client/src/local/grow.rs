@@ -66,12 +66,11 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         // Written last: a folder with a configuration counts as a node.
         node.save()?;
     }
-    // With a new disk, a node that has begun alone would otherwise begin alone again.
     for node in nodes[..existing].iter().filter(|node| node.config.expected_nodes == 1) {
-        node.change([
-            ("join", join.clone().into()),
-            ("expected_nodes", i64::from(expected_nodes).into()),
-        ])?;
+        node.change(|settings| {
+            settings.set("join", Some(join.clone().into()));
+            settings.expect_others(expected_nodes);
+        })?;
     }
     write_profile(folder, &nodes, &authorities)?;
     Ok(claims)

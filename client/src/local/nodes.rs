@@ -89,17 +89,12 @@ impl NodeFolder {
         Ok(Self { node_dir: NodeDir::new(path), config })
     }
 
-    /// Changes keys in the file of its configuration. The user's lines and comments stay.
-    pub(super) fn change(
-        &self,
-        keys: impl IntoIterator<Item = (&'static str, toml::Value)>,
-    ) -> Result<(), Error> {
+    /// Changes the file of its configuration. The user's lines and comments stay.
+    pub(super) fn change(&self, change: impl FnOnce(&mut Settings)) -> Result<(), Error> {
         let path = self.node_dir.config();
         let text = fs::read_to_string(&path).map_err(|source| Error::io("read", &path, source))?;
         let mut settings = Settings::parse(text).map_err(internal)?;
-        for (key, value) in keys {
-            settings.set(key, Some(value));
-        }
+        change(&mut settings);
         crate::files::replace(&path, settings.text().as_bytes())
             .map_err(|source| Error::io("write", &path, source))
     }
