@@ -241,7 +241,7 @@ Examples:
         #[arg(long, requires = "address")]
         all: bool,
     },
-    /// Show the owners of the slots, each node's share of each stream, and moves in progress
+    /// Show the owners of the slots, the nodes' shares of streams, and moves in progress
     Ring,
     /// Show events of the cluster: members that came and went, elections, revivals
     ///

@@ -267,6 +267,7 @@ fn the_file_keeps_its_bytes() {
         ..StoredLog::of(snapshot(), Terms::default())
     };
     golden.value("catalog", &File { identity, log: FileLog::WithoutTerms(EPOCH, log.clone()) });
+    golden.value("catalog without a log", &File { identity, log: FileLog::None });
     let mut terms = Terms::default();
     terms.note(AT);
     golden.value(

@@ -46,6 +46,8 @@ impl Bench {
     /// The same of another plan, and of other batches without events; `more` follows in the job's log.
     fn of(plan: &str, more: Vec<JobEntry>, briefs: Vec<Brief>) -> Self {
         let mut facts = facts_of(&["a", "b", "c"]);
+        // No member answers a comparison here; the simulator tests those.
+        facts.config.planted = Some(cortado_core::PlantedBug::TrustOwnCopy);
         facts.wall_ms = NOW_MS;
         hear_clocks(&mut facts, &["b", "c"]);
         let job = own_jobs(&facts).next().unwrap();

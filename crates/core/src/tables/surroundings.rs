@@ -36,6 +36,7 @@ pub(crate) fn view(facts: &Facts) -> View {
 pub(crate) fn may_found(facts: &Facts) -> bool {
     (facts.config.expected_nodes > 1 || facts.is_catalog_wanted || facts.has_begun())
         && facts.away() == 0
+        && facts.has_heard_all()
         && facts.roster.is_known(facts.config.node)
         && facts.unreached().next().is_none()
         && facts.others().all(|peer| facts.peers.is_linked(peer) && facts.roster.is_known(peer))
