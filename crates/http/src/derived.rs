@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use cortado_protocol::access::Token;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::Role;
-use cortado_sdk::clock::Reading;
+use cortado_sdk::ambient::Reading;
 use cortado_sdk::{Requests as _, terms};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

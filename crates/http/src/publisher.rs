@@ -13,7 +13,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Requests as _;
-use cortado_sdk::clock::Reading;
+use cortado_sdk::ambient::Reading;
 use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};
 use cortado_session::inside::Inside;
 use cortado_session::lock;

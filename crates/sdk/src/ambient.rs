@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use cortado_protocol::JobId;
+use tokio::time::Instant;
 
 use crate::Error;
 
@@ -45,6 +46,27 @@ fn simulated<T>(ask: impl FnOnce(&dyn Ambient) -> T) -> Option<T> {
 #[must_use]
 pub fn now() -> Duration {
     simulated(|ambient| ambient.now()).unwrap_or_else(|| UNIX_EPOCH.elapsed().unwrap_or_default())
+}
+
+/// What a wall clock has shown, and when. So it can be judged later, even if the clock has been set meanwhile.
+#[derive(Clone, Copy, Debug)]
+pub struct Reading {
+    /// The time since the Unix epoch.
+    pub shown: Duration,
+    pub(crate) at: Instant,
+}
+
+impl Reading {
+    /// Reads this process's clock.
+    #[must_use]
+    pub fn now() -> Self {
+        Self { shown: now(), at: Instant::now() }
+    }
+
+    /// What the clock would show at a later moment, in milliseconds.
+    pub(crate) fn ms_at(self, later: Instant) -> u64 {
+        (self.shown + later.duration_since(self.at)).as_millis() as u64
+    }
 }
 
 /// A new job's id: a UUIDv7 (RFC 9562 §5.7), so that ids sort by time.

@@ -8,7 +8,8 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::time::{ClusterTime, TOLERANCE_MS};
 use tokio::time::Instant;
 
-use crate::{Error, Requests, ambient};
+use crate::ambient::Reading;
+use crate::{Error, Requests};
 
 /// For so long, an answer about the cluster's time confirms readings.
 const TRUST_FOR: Duration = Duration::from_secs(1);
@@ -21,27 +22,6 @@ pub async fn cluster_time(cluster: &dyn Requests) -> Result<ClusterTime, Error> 
     match cluster.ask(ClientRequest::Time).await? {
         (ClientResponse::Time(time), _) => Ok(time),
         _ => Err(Error::unexpected()),
-    }
-}
-
-/// What a wall clock has shown, and when. So it can be judged later, even if the clock has been set meanwhile.
-#[derive(Clone, Copy, Debug)]
-pub struct Reading {
-    /// The time since the Unix epoch.
-    pub shown: Duration,
-    at: Instant,
-}
-
-impl Reading {
-    /// Reads this process's clock.
-    #[must_use]
-    pub fn now() -> Self {
-        Self { shown: ambient::now(), at: Instant::now() }
-    }
-
-    /// What the clock would show at a later moment, in milliseconds.
-    fn ms_at(self, later: Instant) -> u64 {
-        (self.shown + later.duration_since(self.at)).as_millis() as u64
     }
 }
 

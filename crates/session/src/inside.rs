@@ -13,8 +13,8 @@ use cortado_protocol::client::{
 };
 use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::ambient::Reading;
 pub use cortado_sdk::clock::ClockCheck;
-use cortado_sdk::clock::Reading;
 use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Error, NoAnswer, requests};
 use futures_util::future::BoxFuture;

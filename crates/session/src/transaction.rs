@@ -31,7 +31,8 @@ use cortado_protocol::time::ClusterTime;
 use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
-use cortado_sdk::clock::{Reading, cluster_time};
+use cortado_sdk::ambient::Reading;
+use cortado_sdk::clock::cluster_time;
 
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;

@@ -22,11 +22,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::anywhere::Unwatched;
 use crate::hosted::{Connection, Hosted, Machine, START_MS, with_clock};
-use crate::scenario::{Fault, Scenario};
+use crate::scenario::WrongClock;
 
 const DAY_MS: i64 = 86_400_000;
-/// How far a clock is off: beyond the retention, beyond the day of a key, and beyond the skew of a stream.
-const OFFSETS_MS: [i64; 4] = [200 * DAY_MS, 2 * DAY_MS, -2 * DAY_MS, -300_000];
 const ROUNDS: u64 = 4;
 /// The node with the wrong clock gets so long for each request.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -40,40 +38,7 @@ const DEFINITIONS: [&str; 4] = [
 ];
 const TOP_UP: &str = "UPDATE credits SET n = n + 1 WHERE id = 0";
 
-/// The wrong clock of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WrongClock {
-    node: usize,
-    /// Its first place among the offsets.
-    first: usize,
-    /// If it jumps: how long it keeps each offset, and how long it is right in between.
-    period: Option<Duration>,
-}
-
-impl Scenario {
-    /// The faults of a seed in a cluster of at least three nodes, of which one has a wrong clock. All others are right, and no
-    /// node leaves, so that they stay a majority.
-    #[must_use]
-    pub fn with_wrong_clock(seed: u64) -> Self {
-        let mut drawn = (0..).map(|more| Self::with_arrivals(seed.wrapping_add(more << 40)));
-        let mut scenario = drawn.find(|drawn| drawn.nodes >= 3).expect("the seeds do not end");
-        scenario.faults.retain(|(_, fault)| *fault != Fault::Drain);
-        scenario.strikes.retain(|strike| strike.fault != Fault::Drain);
-        let period = seed.is_multiple_of(3).then(|| Duration::from_millis(50 + seed % 31 * 100));
-        let (node, first) =
-            ((seed / 4) as usize % scenario.nodes, seed as usize % OFFSETS_MS.len());
-        Self { arrivals: false, wrong_clock: Some(WrongClock { node, first, period }), ..scenario }
-    }
-}
-
 impl WrongClock {
-    /// How far the clock of a node is ahead at a time of the run, in milliseconds.
-    pub(crate) fn off_ms(self, node: usize, now: Duration) -> i64 {
-        let step = self.period.map_or(0, |period| (now.as_millis() / period.as_millis()) as usize);
-        let is_off = node == self.node && step.is_multiple_of(2);
-        if is_off { OFFSETS_MS[(self.first + step / 2) % OFFSETS_MS.len()] } else { 0 }
-    }
-
     /// The client that uses a cluster of so many nodes, and checks the outcome.
     pub(crate) fn user(self, nodes: usize) -> Hosted {
         let lacked_majority = Arc::default();

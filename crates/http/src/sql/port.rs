@@ -131,7 +131,7 @@ impl Requests for SessionPort {
         self.inside.patience()
     }
 
-    fn check_clock(&self, reading: cortado_sdk::clock::Reading) -> Reply<'_, ()> {
+    fn check_clock(&self, reading: cortado_sdk::ambient::Reading) -> Reply<'_, ()> {
         self.inside.check_clock(reading)
     }
 }

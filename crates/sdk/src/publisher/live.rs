@@ -13,7 +13,7 @@ use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::time::Instant;
 use tokio::time::timeout;
 
-use crate::clock::Reading;
+use crate::ambient::Reading;
 use crate::publisher::events::{Events, Line};
 use crate::publisher::generation::{NotOpened, Opened, await_seal, open_next, stopped};
 use crate::publisher::header::{Stamp, now_ms};

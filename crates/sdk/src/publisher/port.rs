@@ -9,7 +9,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::stream::{StreamRequest, StreamResponse, StreamStatus};
 use tokio::time::Instant;
 
-use crate::clock::Reading;
+use crate::ambient::Reading;
 
 /// Pause between two attempts.
 pub(crate) const PAUSE: Duration = Duration::from_millis(100);

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::driver::{Driver, Note, Sent};
 use super::port::Port;
 use super::source::{Read, reads_from};
-use crate::clock::Reading;
+use crate::ambient::Reading;
 use crate::publisher::{self, Outcome, refused_batch};
 use crate::{Error, Observer, Progress};
 

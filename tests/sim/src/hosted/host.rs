@@ -15,8 +15,9 @@ use rand::{RngExt, SeedableRng};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 
-/// The wall clock at the start of a run. The events of publishers lie in the minutes before, so they can retire.
-pub(crate) const START_MS: u64 = 1_700_000_300_000;
+/// The wall clock at the start of a run. Only past events retire, and the times of publishers' events advance faster than
+/// the world's. So they begin half an hour earlier.
+pub(crate) const START_MS: u64 = 1_700_001_800_000;
 
 /// The world's time, for a program that a host runs.
 pub(crate) fn elapsed() -> Duration {

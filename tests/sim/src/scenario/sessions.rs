@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::draws::moments;
-use super::{Fault, Scenario, Strike};
+use super::{Fault, Scenario, Strike, WrongClock};
 use crate::sql::Metering;
 
 impl Scenario {
@@ -46,6 +46,18 @@ impl Scenario {
         let mut scenario = Self { grants: false, arrivals: true, ..Self::with_grants(seed) };
         scenario.faults.retain(|(_, fault)| *fault != Fault::ClockJump);
         scenario
+    }
+
+    /// The faults of a seed in a cluster of at least three nodes, of which one has a wrong clock. All others are right, and no
+    /// node leaves, so that they stay a majority.
+    #[must_use]
+    pub fn with_wrong_clock(seed: u64) -> Self {
+        let mut drawn = (0..).map(|more| Self::with_arrivals(seed.wrapping_add(more << 40)));
+        let mut scenario = drawn.find(|drawn| drawn.nodes >= 3).expect("the seeds do not end");
+        scenario.faults.retain(|(_, fault)| *fault != Fault::Drain);
+        scenario.strikes.retain(|strike| strike.fault != Fault::Drain);
+        let wrong_clock = Some(WrongClock::drawn(seed, scenario.nodes));
+        Self { arrivals: false, wrong_clock, ..scenario }
     }
 
     /// The same with streams for its writers.
