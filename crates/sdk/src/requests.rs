@@ -17,7 +17,7 @@ use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::clock::Reading;
+use crate::ambient::Reading;
 use crate::{Error, Observer, Progress};
 
 /// Pause before nodes are asked again for a job that exists.

@@ -1,6 +1,7 @@
 //! What a run is made of. The modules below draw that from a seed.
 
 mod base;
+mod clocks;
 mod draws;
 mod fault;
 mod mix;
@@ -16,6 +17,7 @@ use cortado_protocol::Rules;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+pub use self::clocks::WrongClock;
 pub use self::fault::{Fault, Strike};
 use crate::loss::Step;
 use crate::scratch::BadScratch;
@@ -81,7 +83,7 @@ pub struct Scenario {
     /// Whether a client repeats events that get the time of their arrival.
     pub arrivals: bool,
     /// The clock of one node that is far off. A client then checks that it destroys nothing.
-    pub wrong_clock: Option<crate::WrongClock>,
+    pub wrong_clock: Option<WrongClock>,
     /// Whether the writers change streams, too.
     pub metering: Option<Metering>,
     /// Share of their transactions after which they make a snapshot or a backup.
