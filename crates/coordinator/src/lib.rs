@@ -41,6 +41,7 @@ use cortado_stream::{Attachment, OutputBatch, StreamPlan};
 mod admission;
 mod age;
 mod barrier;
+mod baseline_readers;
 mod committed;
 mod compaction;
 mod comparison;

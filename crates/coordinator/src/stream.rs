@@ -13,6 +13,7 @@ use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
 use super::barrier::Queries;
+use super::baseline_readers::BaselineReaders;
 use super::committed::Committed;
 use super::comparison::Comparison;
 use super::crashes::Crashes;
@@ -61,6 +62,7 @@ pub(super) struct Stream {
     pub(super) advanced_at: Duration,
     /// When windows were last retired, or none were due.
     pub(super) retired_at: Duration,
+    pub(super) baseline_readers: BaselineReaders,
     /// Why the last round could not be published, if so.
     pub(super) trouble: Option<String>,
     /// Whether no owner could complete some slot of the last round.
@@ -229,6 +231,7 @@ impl Stream {
             resume_at: now,
             advanced_at: now,
             retired_at: now,
+            baseline_readers: BaselineReaders::default(),
             trouble: None,
             stuck: false,
             sealing: None,

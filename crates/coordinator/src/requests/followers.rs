@@ -57,6 +57,9 @@ impl Streams {
         let next = baseline.and_then(|baseline| baseline.next_shard(&after));
         match (facts.jobs.get(job).and_then(|log| log.stream().views.get(view)), next) {
             (Some(_), Some((shard, baseline))) => {
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.baseline_readers.note(facts.now, stream.state.gone_before());
+                }
                 let (coordinator, work) = (
                     facts.config.node,
                     ShardWork::Baseline(view, shard, Box::new(baseline), after),
