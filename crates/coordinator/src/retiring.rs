@@ -138,6 +138,7 @@ impl Stream {
             || lacks_catalog(facts, log)
             || self.state.manifest().is_some_and(Manifest::is_filling)
             || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
+            || self.baseline_readers.hold(facts.now, self.state.gone_before())
         {
             return None;
         }
