@@ -1,13 +1,10 @@
 //! What grants allow at the doors of streams that take no SQL: posts, outputs, states and dead letters.
 
-mod replica;
-
 use cortado_engine::sql::Privileges;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId};
 use cortado_sdk::Error;
 
-pub use self::replica::ReplicaRights;
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
 

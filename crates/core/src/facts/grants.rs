@@ -7,17 +7,15 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cortado_catalog::State;
+use cortado_catalog::Replica;
 use cortado_engine::sql::{EVERYONE, Privileges};
-use cortado_protocol::catalog::{CatalogRequest, Name, NameId, schema_of};
+use cortado_protocol::catalog::{Name, schema_of};
 use cortado_protocol::client::{ClientError, ClientRequest};
-use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId};
 use serde::Deserialize;
-
-use super::Facts;
 
 /// What a request needs of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,14 +101,14 @@ struct Acl {
 #[derive(Default)]
 pub(crate) struct GrantsCache(RefCell<Option<(u64, String, Arc<Grants>)>>);
 
-impl Grants {
-    /// Those in this node's replica.
-    pub(crate) fn of(facts: &Facts) -> Result<Arc<Self>, ClientError> {
+impl GrantsCache {
+    /// The grants in a replica.
+    pub(super) fn read(&self, catalog: &Replica) -> Result<Arc<Grants>, ClientError> {
         let unknown = || ClientError::unavailable("this node has not got the cluster's grants yet");
-        let Some(state) = facts.catalog.state() else {
-            return if facts.catalog.is_in_force() { Err(unknown()) } else { Ok(Arc::default()) };
+        let Some(state) = catalog.state() else {
+            return if catalog.is_in_force() { Err(unknown()) } else { Ok(Arc::default()) };
         };
-        let mut cache = facts.grants.0.borrow_mut();
+        let mut cache = self.0.borrow_mut();
         if let Some((version, text, grants)) = &mut *cache
             && (*version == state.version() || text == state.rights().unwrap_or("{}"))
         {
@@ -118,9 +116,16 @@ impl Grants {
             return Ok(Arc::clone(grants));
         }
         let text = state.rights().unwrap_or("{}");
-        let grants = Arc::new(serde_json::from_str::<Self>(text).map_err(|_| unknown())?);
+        let grants = Arc::new(serde_json::from_str::<Grants>(text).map_err(|_| unknown())?);
         *cache = Some((state.version(), text.to_owned(), Arc::clone(&grants)));
         Ok(grants)
+    }
+}
+
+impl Grants {
+    /// The owner of a stream that was given away.
+    pub(super) fn given_to(&self, stream: JobId) -> Option<&str> {
+        self.relations.get(&stream.to_string())?.owner.as_deref()
     }
 
     /// The schema that a name is in, with its list.
@@ -152,7 +157,7 @@ impl Grants {
         names
     }
 
-    fn check(
+    pub(super) fn check(
         &self,
         caller: &Caller,
         (stream, views): (&Name, &[&Name]),
@@ -202,56 +207,10 @@ impl Grants {
     }
 }
 
-/// A stream and its materialized views, as the catalog lists them.
-fn listed(state: &State, job: JobId) -> Option<(&Name, Vec<&Name>)> {
-    let views = state.names_of(job).filter(|name| name.id.view.is_some() && name.state.has_data());
-    Some((state.name(NameId::of(job))?, views.collect()))
-}
-
-impl Facts {
-    /// Checks a right to a job with a keeper. A stream's owner and grants decide what a client may do with it.
-    ///
-    /// # Errors
-    /// A sentence that names what the caller lacks; or that this node has no replica yet.
-    pub fn check_right(
-        &self,
-        caller: &Caller,
-        (job, keeper): (JobId, &str),
-        (right, need): (Right, Need<'_>),
-    ) -> Result<(), ClientError> {
-        if caller.role != Role::Client {
-            return caller.may_with(right, keeper);
-        }
-        let grants = Grants::of(self)?;
-        match self.catalog.state().and_then(|state| listed(state, job)) {
-            Some((stream, views)) => grants.check(caller, (stream, &views), need),
-            None => caller.may_with(right, keeper),
-        }
-    }
-
-    /// Checks that a client owns all streams whose events a transaction changes.
-    pub(crate) fn check_commit(
-        &self,
-        caller: &Caller,
-        request: &CatalogRequest,
-    ) -> Result<(), ClientError> {
-        let CatalogRequest::Transact(transaction) = request else { return Ok(()) };
-        // The catalog itself refuses the streams of other keepers.
-        let check = |job| self.check_right(caller, (job, &caller.name), (Right::Change, Need::Own));
-        transaction.appended().try_for_each(check)
-    }
-
-    /// The owner of a stream with this keeper.
-    #[must_use]
-    pub fn owner_of(&self, stream: JobId, keeper: &str) -> String {
-        let given = |grants: Arc<Grants>| grants.relations.get(&stream.to_string())?.owner.clone();
-        Grants::of(self).ok().and_then(given).unwrap_or_else(|| keeper.to_owned())
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::catalog::NameState;
+    use cortado_protocol::catalog::{NameId, NameState};
+    use cortado_protocol::rights::Role;
     use cortado_protocol::stream::Place;
     use cortado_protocol::view::ViewId;
     use serde_json::json;

@@ -8,10 +8,10 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::Caller;
 use cortado_sdk::Error;
 
-use super::StreamRights;
 use crate::inside::Inside;
 use crate::lock::lock;
 use crate::rights::{Access, Principal, Rights, Standing};
+use crate::stream_rights::StreamRights;
 use crate::tables::definition_of;
 use crate::views::directory::Directory;
 
