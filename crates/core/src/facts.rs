@@ -3,6 +3,7 @@
 
 pub(crate) mod grants;
 mod quorums;
+mod rights;
 mod time;
 
 use std::cell::RefCell;
