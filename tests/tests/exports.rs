@@ -61,7 +61,7 @@ fn an_insert_says_what_it_changes_of_a_file() {
     let insert = |ty: &str, value: &str| {
         read(
             "k,n\na,7.1\nb,7.125\n",
-            &format!("CREATE TABLE t (n {ty}); INSERT INTO t SELECT {value} FROM 'f'"),
+            &format!("CREATE TEMPORARY TABLE t (n {ty}); INSERT INTO t SELECT {value} FROM 'f'"),
         )
         .1
     };

@@ -406,7 +406,7 @@ fn put(
     if set != next {
         return Err(ClientError::conflict(format!("the next schema set is {next}")).into());
     }
-    rules.check()?;
+    rules.check().map_err(ClientError::bad_input)?;
     // The plan may have keys that earlier rules do not know.
     let rules = log.brief.as_ref().map_or(rules, |brief| rules.max(brief.rules));
     // No request undoes an upgrade of the rules.

@@ -37,14 +37,12 @@ impl Rules {
     ///
     /// # Errors
     /// If it may not.
-    pub fn check(self) -> Result<(), crate::client::ClientError> {
+    pub fn check(self) -> Result<(), String> {
         if (Self::V1..=Self::NEWEST).contains(&self) {
             return Ok(());
         }
         let (oldest, newest) = (Self::V1, Self::NEWEST);
-        let message =
-            format!("rules {self} are not known: new work has rules {oldest} to {newest}");
-        Err(crate::client::ClientError::bad_input(message))
+        Err(format!("rules {self} are not known: new work has rules {oldest} to {newest}"))
     }
 
     /// Why something is refused in work that has older rules than these.

@@ -7,7 +7,6 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::client::ClientError;
 use crate::{NodeId, frame};
 
 /// The version of the protocol that this program speaks. Each release has its own.
@@ -23,17 +22,17 @@ pub fn request_tail() -> Bytes {
 ///
 /// # Errors
 /// Which side to update.
-pub fn check_client(tail: &[u8]) -> Result<(), ClientError> {
+pub fn check_client(tail: &[u8]) -> Result<(), String> {
     let (_, version): (u32, u32) = frame::first_of_postcard(tail).unwrap_or_default();
     let advice = match version {
         PROTOCOL_VERSION => return Ok(()),
         ..PROTOCOL_VERSION => "update `cortado`, or build the program with that library",
         _ => "update the cluster, or use the client of its release",
     };
-    Err(ClientError::bad_input(format!(
+    Err(format!(
         "the cluster runs release {} (protocol {PROTOCOL_VERSION}), and this client is of another one: {advice}",
         env!("CARGO_PKG_VERSION")
-    )))
+    ))
 }
 
 /// What a node has to agree on with the other members: the tail of its [`crate::peer::Hello`].
@@ -72,7 +71,7 @@ impl Versions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::ClientResponse;
+    use crate::client::{ClientError, ClientResponse};
     use crate::{ALPN_GOSSIP, ALPN_PEER};
 
     #[test]
@@ -83,7 +82,7 @@ mod tests {
             (&[24, 25], "update `cortado`"),
             (&[100, 100], "update the cluster"),
         ] {
-            let message = check_client(tail).unwrap_err().message;
+            let message = check_client(tail).unwrap_err();
             assert!(message.contains(advice), "{message}");
         }
     }

@@ -1,25 +1,12 @@
 //! What an operator does about full disks and about losses, and how a cluster grows.
 
 use cortado_core::Input;
-use cortado_engine::sql::SqlState;
-use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::topology::CopiesRequest;
 
 use crate::node::SimNode;
 use crate::world::World;
-
-/// Disks get room again, so a client that hears of full ones tries again.
-pub(crate) fn retried(response: ClientResponse) -> ClientResponse {
-    match response {
-        ClientResponse::Error(error)
-            if SqlState::of_message(&error.message) == Some(SqlState::DISK_FULL) =>
-        {
-            ClientResponse::error(ErrorKind::Unavailable, error.message)
-        }
-        other => other,
-    }
-}
 
 impl World {
     /// Fills a disk, or gives it room again. The models of sessions expect their jobs to wait for room, so there no node is told.

@@ -1,12 +1,13 @@
 //! What a run that has passed reports.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use cortado_protocol::{JobId, Rules};
 
 use crate::checked::Checked;
 use crate::scenario::Fault;
 use crate::sql::{Changes, Statements};
-use crate::upgrade::Upgraded;
 
 /// How a run ended.
 #[derive(Debug, PartialEq, Eq)]
@@ -37,4 +38,26 @@ pub struct Outcome {
     pub slowest: Duration,
     /// What it has seen of an upgrade.
     pub upgraded: Upgraded,
+}
+
+/// What a run has seen of an upgrade.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Upgraded {
+    /// Whether the nodes were restarted.
+    pub has_happened: bool,
+    /// The rules that clients chose, for each job and for each schema set of a stream.
+    pub(crate) chosen: BTreeMap<(JobId, Option<u32>), Rules>,
+}
+
+impl Upgraded {
+    /// The rules that jobs got, and those that schema sets got.
+    #[must_use]
+    pub fn rules(&self) -> (BTreeSet<Rules>, BTreeSet<Rules>) {
+        let chosen_for =
+            |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
+        (
+            chosen_for(false).map(|(_, rules)| *rules).collect(),
+            chosen_for(true).map(|(_, rules)| *rules).collect(),
+        )
+    }
 }

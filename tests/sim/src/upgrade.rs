@@ -1,34 +1,10 @@
 //! An upgrade: all nodes restart together, and the work that has begun before keeps the rules of an earlier release.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use cortado_protocol::Rules;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{JobId, Rules};
 
 use crate::world::World;
-
-/// What a run has seen of an upgrade.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Upgraded {
-    /// Whether the nodes were restarted.
-    pub has_happened: bool,
-    /// The rules that clients chose, for each job and for each schema set of a stream.
-    pub(crate) chosen: BTreeMap<(JobId, Option<u32>), Rules>,
-}
-
-impl Upgraded {
-    /// The rules that jobs got, and those that schema sets got.
-    #[must_use]
-    pub fn rules(&self) -> (BTreeSet<Rules>, BTreeSet<Rules>) {
-        let chosen_for =
-            |sets| self.chosen.iter().filter(move |((_, set), _)| set.is_some() == sets);
-        (
-            chosen_for(false).map(|(_, rules)| *rules).collect(),
-            chosen_for(true).map(|(_, rules)| *rules).collect(),
-        )
-    }
-}
 
 impl World {
     /// Restarts all nodes that run.

@@ -29,12 +29,12 @@ use crate::job::{Habits, JobClient};
 use crate::loss;
 use crate::net::Net;
 use crate::node::{DiskCopy, SimNode, SimRecords};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, Upgraded};
+use crate::retry::retried;
 use crate::scenario::{Fault, Scenario, Spilling};
 use crate::sql::{History, Journal, loader, writer};
 use crate::stream::{StreamClients, Webhook};
 use crate::traffic::Traffic;
-use crate::upgrade::Upgraded;
 
 /// A simulated cluster with its clients.
 pub struct World {
@@ -610,7 +610,7 @@ impl World {
                 self.plan_at(done.max(earliest), Event::Task { node, boot, id, output });
             }
             Effect::Reply(ticket, response, tail) => {
-                let response = Box::new(crate::operator::retried(*response));
+                let response = Box::new(retried(*response));
                 if let Some((&client, _)) = self.asked.iter().find(|(_, last)| **last == ticket) {
                     let delay = self.delay(100, 2_000);
                     self.plan(delay, Event::Answer { client, ticket, response, tail });

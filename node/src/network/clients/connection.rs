@@ -144,7 +144,7 @@ fn request_in(frame: &Bytes) -> Result<Result<ClientRequest, ClientError>, Frame
     let (head, tail) = frame::split(frame)?;
     match check_client(&tail) {
         Ok(()) => frame::from_postcard(head).map(Ok),
-        Err(refusal) => Ok(Err(refusal)),
+        Err(refusal) => Ok(Err(ClientError::bad_input(refusal))),
     }
 }
 

@@ -132,7 +132,7 @@ fn submitted(
     if !job.keeps_nothing() {
         facts.replicas_suffice().map_err(ClientError::from)?;
     }
-    rules.check()?;
+    rules.check().map_err(ClientError::bad_input)?;
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
