@@ -48,16 +48,21 @@ pub(super) enum NewColumns<'c> {
     OfView(&'c View),
 }
 
+/// Lets the plain views that still follow names keep what these mean now. It ends the transaction that there is.
+pub(super) async fn pin_readers(run: &mut Run<'_>) -> Result<(), Error> {
+    if run.txn.dependents().await?.is_empty() {
+        return Ok(());
+    }
+    pin_views(run.txn, &mut BTreeMap::new()).await
+}
+
 /// The plain views that read what `is_wanted` of some streams. It ends the transaction that there is.
 async fn find_readers(
     run: &mut Run<'_>,
     streams: &[JobId],
     is_wanted: impl Fn(NameId) -> bool,
 ) -> Result<Vec<Reader>, Error> {
-    if run.txn.dependents().await?.is_empty() {
-        return Ok(Vec::new());
-    }
-    pin_views(run.txn, &mut BTreeMap::new()).await?;
+    pin_readers(run).await?;
     let mut readers = Vec::new();
     for (name, id) in run.txn.dependents().await? {
         let object = run.txn.object(id, &Keys::NONE).await?;

@@ -14,7 +14,7 @@ use cortado_sdk::Error;
 use super::definition::{define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
 use crate::names::{check_new_name, claim_name, undefined};
-use crate::statements::dependents::{NewColumns, check_readers};
+use crate::statements::dependents::{NewColumns, check_readers, pin_readers};
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -81,6 +81,7 @@ pub(crate) async fn rename_view(
 ) -> Result<String, Error> {
     let (named, stream) = (&old.named, &old.named.stream);
     check_new_name(run.txn, stream, new).await?;
+    pin_readers(run).await?;
     claim_name(run, Kind::View, &stream.name_of(new)).await?;
     let access = run.txn.access().await?;
     if [named.target(), stream.target_of(new)]
