@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tests::cluster::{Cluster, Cortado, path_text, wait_for};
 
 const TOTALS: &str = "SELECT (SELECT sum(cents) FROM invoices) AS cents, (SELECT count(*) FROM usage) AS events, \
@@ -123,8 +123,20 @@ fn full_disks_are_shown_and_fail_changes_at_once_but_not_a_drop() {
     {
         let answer =
             http.send("POST", "/api/v1/sql", &[("Authorization", &token)], change.as_bytes());
-        assert_eq!(answer.json()["code"], "53100", "{change}: {}", answer.json());
+        let problem: Value = serde_json::from_str(&answer.body).unwrap();
+        assert_eq!(
+            (answer.status, &problem["code"]),
+            (507, &json!("53100")),
+            "{change}: {problem}"
+        );
     }
-    assert_eq!(csv(&cluster, TOTALS).run().ok().stdout, WHOLE);
+    // One query of all three would have to store the view's rows for the nodes.
+    for (query, total) in [
+        ("SELECT sum(cents) AS n FROM invoices", 600),
+        ("SELECT count(*) AS n FROM usage", 300),
+        ("SELECT sum(tokens) AS n FROM totals", 900),
+    ] {
+        assert_eq!(csv(&cluster, query).run().ok().stdout, format!("n\n{total}\n"));
+    }
     csv(&cluster, "TRUNCATE invoices; DROP MATERIALIZED VIEW totals; DROP STREAM usage").run().ok();
 }

@@ -145,7 +145,7 @@ pub enum ClientRequest {
     #[doc(hidden)]
     Session,
     /// Raises the copies, or accepts that some are lost. Answered by [`ClientResponse::Accepted`].
-    Copies(crate::topology::CopiesRequest),
+    Copies(crate::copies::CopiesRequest),
     /// Asks what the members' clocks show. Answered by [`ClientResponse::Time`].
     #[doc(hidden)]
     Time,

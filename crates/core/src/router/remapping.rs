@@ -61,14 +61,15 @@ impl Core {
         if let Some(map) = remapping::raised(&self.facts, copies) {
             self.ask_catalog(Some(Change::Map(map.into())), Waiter::Map);
         }
-        Err(ClientError::unavailable(match self.facts.map.rising() {
-            Some(_) => {
-                "the members are still making the new copies; `cortado nodes` shows when they are done"
-            }
-            None => {
-                "the copies begin to rise once all members work and the catalog answers; see `cortado nodes`"
-            }
-        }))
+        Err(self.copies_are_pending())
+    }
+
+    fn copies_are_pending(&self) -> ClientError {
+        ClientError::unavailable(if self.facts.map.rising().is_some() {
+            "the members are still making the new copies; `cortado nodes` shows when they are done"
+        } else {
+            "the copies begin to rise once all members work and the catalog answers; see `cortado nodes`"
+        })
     }
 
     /// The catalog or a peer shows a map. Answers and confirmations from before a later one count no more.
