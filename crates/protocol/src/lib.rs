@@ -25,6 +25,7 @@ pub mod backup;
 pub mod catalog;
 pub mod chaos;
 pub mod client;
+mod copies;
 mod coverage;
 pub mod crash;
 pub mod entry;

@@ -77,6 +77,9 @@ impl SqlProblem {
             }
             // The path is the node's own.
             Error::Io { source, .. } => return Refused::from(source).into(),
+            Error::Conflict(_) | Error::Ended(_) if error.code() == SqlState::DISK_FULL => {
+                StatusCode::INSUFFICIENT_STORAGE
+            }
             Error::BadInput(_) => StatusCode::BAD_REQUEST,
             Error::Forbidden(_) => StatusCode::FORBIDDEN,
             Error::NotFound(_) => StatusCode::NOT_FOUND,
