@@ -67,8 +67,7 @@ fn without_a_cluster_a_table_is_only_a_step_towards_a_result() {
 
 #[test]
 fn one_inserted_row_is_reported_as_one_row() {
-    let statements =
-        "CREATE TABLE t AS SELECT 1 AS a; FROM t; INSERT INTO t VALUES (2); FROM t LIMIT 1";
+    let statements = "CREATE TEMPORARY TABLE t AS SELECT 1 AS a; FROM t; INSERT INTO t VALUES (2)";
     let told =
         sql(&sales(), statements).run().exits(0, &["complete: 1 row,", "inserted 1 row "]).stderr;
     assert!(!told.contains(" rows"), "{told}");

@@ -194,7 +194,8 @@ impl Group {
         match (message, &mut self.leading) {
             (Message::Raft(message), _) => self.on_raft(view.now, (node, voter_id), message),
             (Message::Snapshot(snapshot, terms), None) => {
-                if self.log.install(*snapshot, terms).is_err() {
+                let installed = self.log.install(*snapshot, terms);
+                if installed.is_err() {
                     self.diverge(node, self.log.term());
                 }
             }

@@ -81,8 +81,8 @@ pub(crate) async fn rename_view(
 ) -> Result<String, Error> {
     let (named, stream) = (&old.named, &old.named.stream);
     check_new_name(run.txn, stream, new).await?;
-    pin_readers(run).await?;
     claim_name(run, Kind::View, &stream.name_of(new)).await?;
+    pin_readers(run).await?;
     let access = run.txn.access().await?;
     if [named.target(), stream.target_of(new)]
         .into_iter()
