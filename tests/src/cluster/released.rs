@@ -54,7 +54,7 @@ impl Released {
     /// Migrates the data folders, so that a node starts without waiting for the others.
     pub fn migrate(&self) {
         for node in self.nodes() {
-            let storage = FileStorage::open(&node.path().join("data")).expect("no node runs");
+            let storage = FileStorage::open(node.path().join("data")).expect("no node runs");
             let storage: Arc<dyn Storage> = Arc::new(storage);
             cortado_upgrade::upgrade(&storage, node.name()).expect("a release has written it");
         }

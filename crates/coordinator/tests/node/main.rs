@@ -1,5 +1,4 @@
 //! What a stream takes, keeps in memory, and says when it stands still. The cluster has one node.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::collections::VecDeque;
 use std::time::Duration;

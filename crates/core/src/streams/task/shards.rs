@@ -153,8 +153,7 @@ impl ShardTask {
         let (rows, swept, digests) =
             self.reader.read(view, records, |reading| sweep.step(self.label(view), reading))?;
         made.resident.extend(digests.into_iter().map(|stripe| (name, stripe)));
-        let pieces =
-            in_pieces(&rows, ROWS_BYTES, String::len).map(|rows| PackedRows::of(rows)).collect();
+        let pieces = in_pieces(&rows, ROWS_BYTES, String::len).map(PackedRows::of).collect();
         let bytes = rows.iter().map(|row| row.len() as u64).sum();
         Ok(SweepAnswer { swept, pieces, rows: rows.len() as u64, bytes })
     }
