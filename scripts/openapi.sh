@@ -44,8 +44,15 @@ token=$("$bin/cortado" init token scanner --role admin 2>/dev/null)
 
 publisher=$("$bin/cortado" init token meter --role publisher --stream events 2>/dev/null)
 
+reader=$("$bin/cortado" init token viewer --role reader 2>/dev/null)
+
 # What is not there is asked for by half of the operations, what is there by the others.
 cat >"$folder/schemathesis.toml" <<TOML
+[[operations]]
+include-method = "GET"
+exclude-path-regex = "^/api/v1/(datasets|sql)"
+headers = { Authorization = "Bearer $reader" }
+
 [[operations]]
 include-path = "/api/v1/streams/{name}/status"
 parameters = { "path.name" = "events" }

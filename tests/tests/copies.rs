@@ -90,6 +90,8 @@ fn streams_answer_nothing_after_too_many_lost_disks_until_an_admin_accepts_that(
         for query in ["SELECT count(*) FROM usage", "SELECT tokens FROM totals WHERE id = 'e7'"] {
             let _ = csv(&cluster, query).run().exits(2, &["cortado accept-loss"]);
         }
+        let tail = ["events", "tail", "totals", "--stream", "usage"];
+        let _ = cluster.cortado(&tail).run().exits(2, &["cortado accept-loss"]);
     };
     refuses();
     wait_for("the refills", 60, || {

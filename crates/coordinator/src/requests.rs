@@ -126,6 +126,7 @@ impl Streams {
             }
             StreamRequest::Vacuum(request) => now(self.vacuum(facts, job, request)?),
             StreamRequest::Rows { output, after } => {
+                facts.check_nothing_lost()?;
                 let known = log.plan.as_ref().and_then(|plan| plan.stream.as_ref());
                 let views = log.stream().views.current().map(|view| view.spec.name.as_str());
                 let names = known.map(|plan| views.chain(plan.outputs()).collect::<Vec<_>>());

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
+use utoipa::openapi::{Content, Ref, ResponseBuilder};
 use utoipa::{Modify, OpenApi};
 
 use crate::answer::{Answer, JSON};
@@ -68,6 +69,18 @@ impl Modify for Tokens {
         let scheme = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("token", scheme);
+        // A route that only reads names no security of its own.
+        let reads = document.paths.paths.values_mut().filter_map(|path| path.get.as_mut());
+        for read in reads.filter(|read| read.security.is_none()) {
+            for (status, when) in
+                [("401", "no valid token"), ("403", "the token may not read this")]
+            {
+                let body = Content::new(Some(Ref::from_schema_name("Problem")));
+                let response =
+                    ResponseBuilder::new().description(when).content("application/json", body);
+                read.responses.responses.entry(status.into()).or_insert(response.build().into());
+            }
+        }
     }
 }
 

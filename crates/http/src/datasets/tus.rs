@@ -85,6 +85,7 @@ fn file_name(metadata: &str) -> Option<String> {
 /// What this node knows of the protocol tus.
 #[utoipa::path(options, path = "/api/v1/datasets/{name}", tag = "datasets",
     params(Named),
+    security((), ("token" = [])),
     responses((status = 204, description = "see the headers")),
 )]
 pub(crate) async fn options() -> Response {
