@@ -510,18 +510,31 @@ fn a_stream_does_not_end_while_all_holders_of_a_batch_may_be_away() {
     assert!(matches!(bench.drive(), Next::Gather { .. }));
 }
 
-/// A client's request for the first batches of the publisher, and the work that workers are asked for.
+/// A client's request for the first batches of the publisher, and the work that workers are asked for. The client's node
+/// repeats a request that is referred to it, so that the coordinator reads the events itself.
 fn read_events(bench: &mut Bench, batches: u16) -> Vec<(NodeId, u64, SlotSet)> {
     while bench.out.next().is_some() {}
     let (edge, origin) = (Edge::publisher("p", 0), ("b".parse().unwrap(), 7));
-    let request = StreamRequest::Events { edge, from: 0, batches };
-    let client = (origin, bench.job);
-    let answer = bench.streams.request(&bench.facts, &mut bench.out, client.0, client.1, request);
-    assert!(matches!(answer, Answer::Later));
-    asked(&mut bench.out)
+    let ask = |bench: &mut Bench| {
+        let request = StreamRequest::Events { edge, from: 0, batches };
+        let answer =
+            bench.streams.request(&bench.facts, &mut bench.out, origin, bench.job, request);
+        assert!(matches!(answer, Answer::Later));
+    };
+    ask(bench);
+    let sent = Vec::from_iter(std::iter::from_fn(|| bench.out.next()));
+    if let [Out::Send(_, PeerMessage::Shards(..), _)] = sent[..] {
+        ask(bench);
+        return asked(&mut bench.out);
+    }
+    works_in(sent.into_iter())
 }
 
 fn asked(out: &mut Outbox) -> Vec<(NodeId, u64, SlotSet)> {
+    works_in(std::iter::from_fn(|| out.next()))
+}
+
+fn works_in(sent: impl Iterator<Item = Out>) -> Vec<(NodeId, u64, SlotSet)> {
     let work = |out| match out {
         Out::Send(to, PeerMessage::Work { attempt, slots, work: Work::Events, .. }, tail) => {
             let wanted: (Edge, Coverage) = frame::from_postcard(&tail).unwrap();
@@ -530,7 +543,7 @@ fn asked(out: &mut Outbox) -> Vec<(NodeId, u64, SlotSet)> {
         }
         _ => panic!("no work"),
     };
-    std::iter::from_fn(|| out.next()).map(work).collect()
+    sent.map(work).collect()
 }
 
 /// The answer that the client gets: the batch after those in it, and the slots' parts.
