@@ -161,7 +161,10 @@ fn the_plain_views_of_release_0_2_are_pinned_and_stay_with_a_stream_that_ends(cl
     meter.events(&["start"]);
     meter.sql("FROM raw").run().exits(0, &["no events of the one that has the name 'usage' now"]);
     check(&meter, "raw", 1_000);
-    meter.sql(&format!("DROP STREAM \"{job}\"")).run().exits(2, &["the view 'invoice' reads"]);
+    meter.sql(&format!("DROP STREAM \"{job}\"")).run().exits(2, &["has views: former, tokens"]);
+    check(&meter, "invoice", 1_000);
+    let dropped = meter.sql(&format!("DROP STREAM \"{job}\" CASCADE")).run();
+    dropped.exits(0, &["the view 'invoice' is dropped, too", "the view 'raw' is dropped, too"]);
 }
 
 fn a_restored_plain_view_reads_the_restored_stream(cluster: Cluster) {
