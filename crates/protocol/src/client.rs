@@ -1,6 +1,7 @@
 //! Messages between clients and nodes. Each request is a bidirectional stream: one frame with a
-//! [`ClientRequest`] and the client's [`Protocols`] as tail, answered by one frame with a
+//! [`ClientRequest`] and the client's version ([`request_tail`]), answered by one frame with a
 //! [`ClientResponse`]. [`ClientRequest::Upload`]
+
 //! turns its stream into an upload: frames of [`BatchHeader`](crate::job::BatchHeader) with the
 //! payload as tail, answered in any order by frames of [`BatchReply`].
 
