@@ -44,6 +44,8 @@ pub struct Facts {
     pub now: Duration,
     /// Time of the first input, which is this process's start.
     pub(crate) began: Option<Duration>,
+    /// Whether this process has seen enough other members, at some time.
+    has_joined: bool,
     /// The wall clock, in milliseconds since the Unix epoch. It may jump, and nothing expires by it: see [`Self::passed_ms`].
     pub wall_ms: u64,
     /// The members as the membership sees them.
@@ -86,6 +88,7 @@ impl Facts {
         Self {
             now: Duration::ZERO,
             began: None,
+            has_joined: false,
             wall_ms: 0,
             told: Members::alone(config.node),
             reach: Reach::default(),

@@ -216,6 +216,7 @@ impl Core {
         }
         self.facts.read_clock(wall_ms);
         self.on_input(input);
+        self.facts.note_joined();
         self.carry_out_all();
         self.flush_state();
         self.carry_out();

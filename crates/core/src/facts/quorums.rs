@@ -206,7 +206,13 @@ impl Facts {
     /// Whether this node has just started and does not see enough members yet: its log may be long out
     /// of date. If they don't come, the node goes on without them.
     pub(crate) fn is_joining(&self) -> bool {
-        self.began.is_none_or(|began| self.now < began + JOIN) && self.misses_too_many()
+        let is_young = self.began.is_none_or(|began| self.now < began + JOIN);
+        is_young && !self.has_joined && self.misses_too_many()
+    }
+
+    /// Ends the joining for good if enough members are there. If they die soon after, this node is like any other that is left.
+    pub(crate) fn note_joined(&mut self) {
+        self.has_joined = self.has_joined || self.present() > 1 && !self.misses_too_many();
     }
 
     /// Whether as many members live as an acknowledgement needs, and this node may count them.

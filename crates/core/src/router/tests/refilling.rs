@@ -162,3 +162,14 @@ fn a_member_that_is_forgotten_or_leaves_while_it_recovers_makes_the_others_recov
     assert!(vouches_after(false, Vec::new()), "it has handed everything over");
     assert!(!vouches_after(true, Vec::new()) && !vouches_after(false, vec![77]));
 }
+
+#[test]
+fn a_node_that_has_met_the_others_is_not_joining_if_they_die_soon_after_its_start() {
+    let mut bench = Bench::alone(1);
+    bench.core.end_recovery();
+    bench.sees(&["a"]);
+    assert!(bench.core.facts.is_joining());
+    bench.sees(&["a", "b", "c"]);
+    bench.sees(&["a"]);
+    assert!(bench.core.facts.misses_too_many() && !bench.core.facts.is_joining());
+}
