@@ -118,6 +118,8 @@ fn after_the_loss_of_most_voters_jobs_go_on_and_tables_wait_for_a_recovery() {
         .cortado(&["sql", "FROM t", "--timeout", "12"])
         .run()
         .exits(5, &["have lost their data folders", "cortado recover"]);
+    cluster.await_moves();
+    assert_eq!(cluster.json(&["nodes"])["tolerance"]["losses"], 0);
     cluster.cortado(&["recover"]).run().exits(0, &["may be missing"]);
     assert_eq!(sql(&cluster, "INSERT INTO t VALUES (1); SELECT sum(n) FROM t"), "8");
 }

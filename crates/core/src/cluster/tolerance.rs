@@ -43,6 +43,10 @@ fn margin(facts: &Facts, left: impl Fn(NodeId) -> bool) -> Option<usize> {
     let owners = Vec::from_iter(facts.members.live.iter().copied().filter(|node| left(*node)));
     let (reads, writes) = (facts.spare_domains(&facts.map, works), spare_owners(facts, &owners));
     let majority = working.len().checked_sub(facts.expected_members() / 2 + 1);
+    // A voter that has lost its disk answers, but does not vote.
+    if facts.catalog.is_in_force() && facts.catalog.leader(facts.now).is_none() {
+        return None;
+    }
     facts.catalog.spare_voters(&working).into_iter().chain([reads, writes, majority]).min()?
 }
 
