@@ -154,8 +154,6 @@ struct Binder<'c> {
     casts: Casts,
     /// So many views enclose the query that is being bound.
     views_deep: usize,
-    /// So many views that call `token_subject()` were bound.
-    subject_views: usize,
     /// The key of what was just looked up in the catalog.
     listed_key: Option<String>,
 }
@@ -188,7 +186,6 @@ impl<'c> Binder<'c> {
             may_name_rows: false,
             casts: Casts::new(),
             views_deep: 0,
-            subject_views: 0,
             listed_key: None,
             plan,
             reads,

@@ -8,7 +8,6 @@ use cortado_logical::{
 };
 use cortado_types::{Choice, SqlState, Type};
 use sqlparser::ast::Ident;
-use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::Binder;
 use super::error::{Binding, coded, refuse};
@@ -98,11 +97,10 @@ impl<'c> Binder<'c> {
 
     fn rows_of(&mut self, name: &Ident, view: &NamedQuery) -> Binding<Rows> {
         let language = self.catalog.language;
-        let (tokens, before) = (self.tokens(&view.text)?, self.subject_views);
-        self.subject_views += usize::from(calls_subject(&tokens));
-        let tree = syntax::query(tokens, language)?;
+        let before = self.plan.scalars.program.remarks.subject_calls;
+        let tree = syntax::query(self.tokens(&view.text)?, language)?;
         let rows = self.query(&tree, &Env::Root)?.cut();
-        if view.needs_subject && self.subject_views == before {
+        if view.needs_subject && self.plan.scalars.program.remarks.subject_calls == before {
             let message = "permission denied: a derived token reads only granted views that use token_subject()";
             return Err(coded(SqlState::FORBIDDEN, message.to_owned(), name.span));
         }
@@ -142,13 +140,4 @@ impl<'c> Binder<'c> {
         order.iter_mut().for_each(|key| key.column = new_ids[&key.column]);
         Rows { order, ..Rows::new(relation.project(projected), columns) }
     }
-}
-
-fn calls_subject(tokens: &[TokenWithSpan]) -> bool {
-    let all = tokens.iter().map(|token| &token.token);
-    let solid = Vec::from_iter(all.filter(|token| !matches!(token, Token::Whitespace(_))));
-    solid.windows(3).any(|call| {
-        matches!(call, [Token::Word(word), Token::LParen, Token::RParen]
-            if word.value.eq_ignore_ascii_case("token_subject"))
-    })
 }
