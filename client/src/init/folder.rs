@@ -43,12 +43,6 @@ pub(super) fn node_folders(dir: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(folders)
 }
 
-/// Reads a node's configuration.
-pub(super) fn read_settings(file: &Path) -> Result<Settings, Error> {
-    let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
-    Settings::parse(text).map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))
-}
-
 /// Hidden files do not count, nor do empty folders such as an engine makes for a mount.
 pub(super) fn check_empty(dir: &Path) -> Result<(), Error> {
     let counts = |entry: fs::DirEntry| {

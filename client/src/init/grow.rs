@@ -11,11 +11,11 @@ use cortado_protocol::NodeId;
 use cortado_transport::Profile;
 use toml::{Table, Value};
 
-use super::folder::{CLIENT_PORT, CONFIG, check_empty, node_folders, read_settings, write_node};
+use super::folder::{CLIENT_PORT, CONFIG, check_empty, node_folders, write_node};
 use super::host::{Host, check_different};
 use super::settings::Settings;
+use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
-use crate::{Error, files};
 
 /// A node to add.
 #[derive(Clone, Debug)]
@@ -64,13 +64,10 @@ pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, E
     write_node(out, node.name, &authorities, &settings.to_string())?;
     let port = settings.get("client_port").and_then(Value::as_integer);
     let port = port.and_then(|port| port.try_into().ok()).unwrap_or(CLIENT_PORT);
-    let expected = settings.get("expected_nodes").and_then(Value::as_integer);
-    let expected = expected.and_then(|nodes| u16::try_from(nodes).ok()).unwrap_or(u16::MAX);
     for file in lone_configurations(dir)? {
-        let mut first = read_settings(&file)?;
-        first.expect_others(expected);
-        files::replace(&file, first.text().as_bytes())
-            .map_err(|source| Error::io("write", &file, source))?;
+        let mut first = Settings::read(&file)?;
+        first.expect_others(like.expected_by_next(&seeds));
+        first.save(&file)?;
     }
     list_node(profile, node, host.with_port(port))?;
     Ok(seeds)
@@ -128,7 +125,7 @@ struct Configuration {
 
 impl Configuration {
     fn read(file: &Path) -> Result<Self, Error> {
-        let mut settings = read_settings(file)?;
+        let mut settings = Settings::read(file)?;
         settings.renew();
         Ok(Self { file: file.to_owned(), settings })
     }
@@ -154,6 +151,12 @@ impl Configuration {
             );
         }
         Ok(seeds)
+    }
+
+    /// The members that an added node waits for. One seed may be a name of several nodes.
+    fn expected_by_next(&self, seeds: &[String]) -> u16 {
+        let with_seeds = u16::try_from(seeds.len() + 1).unwrap_or(u16::MAX);
+        with_seeds.max(self.settings.expected_nodes().unwrap_or_default())
     }
 
     /// These settings, with those that differ between nodes replaced.
@@ -187,9 +190,7 @@ impl Configuration {
         set("node", Some(node.name.as_str().into()));
         set("bind", Some(bind.into()));
         set("advertise", host.address().map(|address| address.to_string().into()));
-        // One seed may be a name of several nodes.
-        let copied = self.settings.table().get("expected_nodes").and_then(Value::as_integer);
-        set("expected_nodes", i64::try_from(seeds.len() + 1).ok().max(copied).map(Value::from));
+        set("expected_nodes", Some(i64::from(self.expected_by_next(seeds)).into()));
         set("http_advertise", node.published_http.map(|address| address.to_string().into()));
         // The name of the other node's host is not one of this node.
         let is_of_other = |name: &String| {

@@ -8,13 +8,12 @@ use cortado_protocol::NodeId;
 use cortado_transport::Profile;
 use serde::Serialize;
 
-use super::folder::CONFIG;
-use super::folder::{node_folders, read_settings};
+use super::folder::{CONFIG, node_folders};
 use super::host::check_names;
 use super::settings::Settings;
+use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::cluster::REVOKED_FILE;
-use crate::{Error, files};
 
 /// What has become of a node's folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -47,7 +46,7 @@ pub fn renew(
     let folders = if folders.is_empty() { node_folders(dir)? } else { folders.to_vec() };
     let read = |folder: PathBuf| {
         let file = folder.join(CONFIG);
-        let settings = read_settings(&file)?;
+        let settings = Settings::read(&file)?;
         match settings.string("node").and_then(|name| name.parse::<NodeId>().ok()) {
             Some(node) if settings.string("cluster") == Some(&cluster) => {
                 Ok((folder, node, settings))
@@ -74,7 +73,7 @@ fn grown_to<'s>(
     named: impl Iterator<Item = &'s Settings>,
 ) -> Result<Option<u16>, Error> {
     let in_dir = node_folders(dir)?.into_iter();
-    let in_dir = in_dir.filter_map(|folder| read_settings(&folder.join(CONFIG)).ok());
+    let in_dir = in_dir.filter_map(|folder| Settings::read(&folder.join(CONFIG)).ok());
     let in_dir = in_dir.filter(|settings| settings.string("cluster") == Some(cluster));
     let expected = in_dir.filter_map(|settings| settings.expected_nodes());
     Ok(expected.chain(named.filter_map(Settings::expected_nodes)).filter(|nodes| *nodes > 1).min())
@@ -103,8 +102,7 @@ fn renew_node(
         lacking: Vec::new(),
     };
     if renewed.settings {
-        files::replace(&file, settings.text().as_bytes())
-            .map_err(|source| Error::io("write", &file, source))?;
+        settings.save(&file)?;
     }
     if renewed.shows_certificate && settings.has_generated_files() {
         let (had, wanted) = (NodeFiles::default().names_in(folder)?, settings.names());

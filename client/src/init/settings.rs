@@ -1,13 +1,16 @@
 //! Reads and changes the text of a node's configuration. Lines and comments of the operator stay as they are.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
 use toml::de::DeTable;
 use toml::{Table, Value};
 
 use super::host::Host;
 use crate::authorities::NodeFiles;
+use crate::{Error, files};
 
 /// The line that marks a configuration whose generated settings are today's. All that is in such a file counts as the
 /// operator's choice. It is a comment, so that earlier releases still read the file.
@@ -31,7 +34,18 @@ impl Settings {
         Ok(Self { table: text.parse()?, text })
     }
 
-    pub(crate) fn text(&self) -> &str {
+    pub(crate) fn read(file: &Path) -> Result<Self, Error> {
+        let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
+        Self::parse(text).map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))
+    }
+
+    /// Replaces a file in one step.
+    pub(crate) fn save(&self, file: &Path) -> Result<(), Error> {
+        files::replace(file, self.text.as_bytes())
+            .map_err(|source| Error::io("write", file, source))
+    }
+
+    pub(super) fn text(&self) -> &str {
         &self.text
     }
 

@@ -13,6 +13,7 @@ use crate::Error;
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::copies;
 use crate::generate::Random;
+use crate::init::settings::Settings;
 
 /// The name in the certificate of the profile.
 pub(crate) const CLIENT_NAME: &str = "local";
@@ -67,10 +68,10 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         node.save()?;
     }
     for node in nodes[..existing].iter().filter(|node| node.config.expected_nodes == 1) {
-        node.change(|settings| {
-            settings.set("join", Some(join.clone().into()));
-            settings.expect_others(expected_nodes);
-        })?;
+        let mut settings = Settings::read(&node.config_file())?;
+        settings.set("join", Some(join.clone().into()));
+        settings.expect_others(expected_nodes);
+        settings.save(&node.config_file())?;
     }
     write_profile(folder, &nodes, &authorities)?;
     Ok(claims)

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{PortClaim, ProcessId, logs};
 use crate::Error;
-use crate::authorities::{NodeFiles, internal};
+use crate::authorities::NodeFiles;
 use crate::init::settings::{Settings, marked};
 
 /// Environment variable with the path of the daemon, if it is not beside the client.
@@ -87,16 +87,6 @@ impl NodeFolder {
         let path = cluster.join(config.node.as_str());
         crate::files::private_folder(&path)?;
         Ok(Self { node_dir: NodeDir::new(path), config })
-    }
-
-    /// Changes the file of its configuration. The user's lines and comments stay.
-    pub(super) fn change(&self, change: impl FnOnce(&mut Settings)) -> Result<(), Error> {
-        let path = self.node_dir.config();
-        let text = fs::read_to_string(&path).map_err(|source| Error::io("read", &path, source))?;
-        let mut settings = Settings::parse(text).map_err(internal)?;
-        change(&mut settings);
-        crate::files::replace(&path, settings.text().as_bytes())
-            .map_err(|source| Error::io("write", &path, source))
     }
 
     /// Writes the configuration of a new node.
