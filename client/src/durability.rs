@@ -1,5 +1,6 @@
 //! How many failures a cluster survives, by its number of copies.
 
+use cortado_protocol::topology::Copies;
 use serde::Serialize;
 
 /// The number of copies of each batch, given the number of nodes.
@@ -17,9 +18,8 @@ impl Durability {
     /// The wanted copies, limited to what `nodes` nodes can hold.
     #[must_use]
     pub fn of(nodes: u16, replicas: u8, min_copies: u8) -> Self {
-        let most = u8::try_from(nodes).unwrap_or(u8::MAX).max(1);
-        let replicas = replicas.clamp(1, most);
-        Self { nodes, replicas, min_copies: min_copies.clamp(1, replicas) }
+        let Copies { replicas, min_copies } = Copies { replicas, min_copies }.among(nodes.into());
+        Self { nodes, replicas, min_copies }
     }
 
     /// What a local cluster with these copies promises, as a sentence. Its copies protect against no lost disk.

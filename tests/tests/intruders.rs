@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use cortado_protocol::peer::Hello;
 use cortado_protocol::rights::Role;
+use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
 use cortado_protocol::{ALPN_CLIENT, ALPN_GOSSIP, ALPN_PEER, LogId, frame};
 use cortado_transport::{Authority, Issued, Party, Refusal};
@@ -131,7 +132,7 @@ async fn misbehave(target: &Target) {
             log: LogId(7),
             seq: 0,
         };
-        let terms = Terms { program: String::new(), replicas: 3, min_copies: 2 };
+        let terms = Terms { program: String::new(), copies: Copies::default() };
         frame::encode(&hello, &frame::to_postcard(&terms))
     };
     // A greeting that names another node than the certificate.

@@ -94,8 +94,7 @@ impl Config {
     /// What this node tells its peers.
     #[must_use]
     pub fn terms(&self) -> Terms {
-        let Copies { replicas, min_copies } = self.first_copies();
-        Terms { program: self.program.clone(), replicas, min_copies }
+        Terms { program: self.program.clone(), copies: self.first_copies() }
     }
 }
 

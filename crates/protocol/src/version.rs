@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::copies::Copies;
 use crate::{NodeId, frame};
 
 /// The version of the protocol that this program speaks. Each release has its own.
@@ -40,10 +41,8 @@ pub fn check_client(tail: &[u8]) -> Result<(), String> {
 pub struct Terms {
     /// Version and revision of the node's program, for people.
     pub program: String,
-    /// Copies aimed at (R).
-    pub replicas: u8,
-    /// Copies needed before an acknowledgement (W).
-    pub min_copies: u8,
+    /// The copies that the cluster has first kept, by its configuration.
+    pub copies: Copies,
 }
 
 /// The programs in a cluster as one node knows them: the tail of

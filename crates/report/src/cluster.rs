@@ -341,8 +341,8 @@ impl Member {
             pg_addr: None,
             terms: versions.of(view.id).map(|terms| Terms {
                 version: terms.program.clone(),
-                replicas: terms.replicas,
-                min_copies: terms.min_copies,
+                replicas: terms.copies.replicas,
+                min_copies: terms.copies.min_copies,
             }),
         }
     }

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::NodeId;
+use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
 
 /// The terms of the members, and the misfits.
@@ -43,7 +44,7 @@ impl Agreement {
         let heard = || members.iter().filter_map(|node| Some((*node, self.terms.get(node)?)));
         let mut votes: BTreeMap<(u8, u8), usize> = BTreeMap::new();
         for (_, terms) in heard() {
-            *votes.entry((terms.min_copies, terms.replicas)).or_default() += 1;
+            *votes.entry((terms.copies.min_copies, terms.copies.replicas)).or_default() += 1;
         }
         // Of equal votes the last one wins, which has the most copies.
         let copies = votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(copies, _)| copies);
@@ -58,8 +59,8 @@ impl Agreement {
 
     /// Why a node with these terms is a misfit in a cluster with this W and R, and what to do.
     fn objection(terms: &Terms, copies: Option<(u8, u8)>) -> Option<String> {
-        let Terms { replicas, min_copies, .. } = terms;
-        let (w, r) = copies.filter(|copies| *copies != (*min_copies, *replicas))?;
+        let Copies { replicas, min_copies } = terms.copies;
+        let (w, r) = copies.filter(|copies| *copies != (min_copies, replicas))?;
         Some(format!(
             "it has replicas = {replicas} and min_copies = {min_copies}, and the cluster {r} and {w}; \
              give all nodes the same"
@@ -78,7 +79,7 @@ mod tests {
     use crate::testing::node;
 
     fn terms((replicas, min_copies): (u8, u8)) -> Terms {
-        Terms { program: "p".to_owned(), replicas, min_copies }
+        Terms { program: "p".to_owned(), copies: Copies { replicas, min_copies } }
     }
 
     /// Node `a`, which has the first terms and has heard the others from `b`, `c` and so on.

@@ -302,6 +302,10 @@ impl Replicator {
         self.fail(out, key, error)
     }
 
+    fn outstanding_of(&self, key: EntryKey) -> Option<&Outstanding> {
+        self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)
+    }
+
     /// A member with a full disk has refused an entry. The blocks of a statement fail at once if too few disks have room.
     /// Uploads and publishers wait instead, since they hold back their input.
     pub(crate) fn fail_without_room(
@@ -310,7 +314,7 @@ impl Replicator {
         out: &mut Outbox,
         key: EntryKey,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)?;
+        let outstanding = self.outstanding_of(key)?;
         let is_hopeless = key.job.is_written() && outstanding.lacks_room(facts);
         is_hopeless.then(|| self.fail(out, key, disk_full(facts)))?
     }
@@ -355,7 +359,7 @@ impl Replicator {
         out: &mut Outbox,
         key: EntryKey,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding.get(&self.find(key, SlotSet::EMPTY)?)?;
+        let outstanding = self.outstanding_of(key)?;
         let needed = facts.written_copies().min_copies;
         let reason = match (facts.replicas_suffice(), outstanding.lack) {
             (Err(reason), _) => reason.to_string(),

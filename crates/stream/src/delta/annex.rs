@@ -1,4 +1,4 @@
-//! The [carried](crate::carried) values of a delta, which follow its terms .
+//! The [carried](crate::carried) values of a delta, which follow its terms.
 
 use bytes::Bytes;
 use cortado_protocol::content_hash;

@@ -6,6 +6,7 @@ use cortado_core::Input;
 use cortado_protocol::frame::encode;
 use cortado_protocol::frame::to_postcard;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
+use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
 use cortado_protocol::{JobId, LogId};
 use tokio::sync::mpsc::Receiver;
@@ -25,7 +26,7 @@ struct Node {
 }
 
 fn terms() -> Terms {
-    Terms { program: "p".to_owned(), replicas: 3, min_copies: 2 }
+    Terms { program: "p".to_owned(), copies: Copies::default() }
 }
 
 impl Node {

@@ -1,6 +1,7 @@
 //! The rules of a job across an upgrade, and members that take no roles.
 
 use cortado_protocol::Rules;
+use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
 
 use super::*;
@@ -33,7 +34,7 @@ fn a_node_with_another_w_than_most_takes_no_roles_and_acknowledges_nothing() {
     let mut bench = Bench::new(1);
     let spec = spec(&mut bench.core);
     for peer in ["b", "c"] {
-        let terms = Terms { min_copies: 3, ..bench.core.terms() };
+        let terms = Terms { copies: Copies { replicas: 3, min_copies: 3 }, ..bench.core.terms() };
         bench.input(Input::Terms(node(peer), terms));
     }
     assert_eq!(bench.core.facts.members.live, ["b", "c"].map(node));
