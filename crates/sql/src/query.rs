@@ -50,3 +50,12 @@ pub fn quoted_key(name: &str) -> String {
         None => quoted(name),
     }
 }
+
+/// Says that the rows of a job do not go with it, and which statements delete them.
+pub fn rows_stay(job: impl std::fmt::Display, table: &str) -> String {
+    let quoted = quoted_key(table);
+    format!(
+        "job {job} has stored rows in the table '{table}', and only a statement deletes rows: DELETE FROM \
+         {quoted} WHERE …, or DROP TABLE {quoted}"
+    )
+}

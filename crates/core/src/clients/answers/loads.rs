@@ -1,7 +1,7 @@
 //! What this node says about the loads of stored tables.
 
 use cortado_catalog::{Change, Phase};
-use cortado_engine::sql::quoted_key;
+use cortado_engine::sql::rows_stay;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::job::Manifest;
@@ -52,11 +52,8 @@ pub(crate) fn check_unlisted(facts: &Facts, job: JobId) -> Result<(), ClientErro
     let state = facts.catalog.state();
     let state = state.ok_or_else(|| ClientError::unavailable("this node lacks the catalog"))?;
     if let Some(table) = state.table_of(job) {
-        let (name, quoted) = (&table.name, quoted_key(&table.name));
-        return Err(ClientError::conflict(format!(
-            "job {job} has stored rows in the table '{name}', and only a statement deletes rows: DELETE FROM \
-             {quoted} WHERE …, or DROP TABLE {quoted}. The job then goes by itself"
-        )));
+        let why = rows_stay(job, &table.name);
+        return Err(ClientError::conflict(format!("{why}. The job then goes by itself")));
     }
     match state.has(&Change::Remove(job)) {
         Ok(true) => Ok(()),

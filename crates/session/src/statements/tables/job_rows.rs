@@ -1,6 +1,6 @@
 //! Finds the rows that a job has inserted, so that it is not deleted in the belief that they go with it.
 
-use cortado_engine::sql::{LOAD_COLUMN, Query, StoredTable, quoted, quoted_key};
+use cortado_engine::sql::{LOAD_COLUMN, Query, StoredTable, quoted, rows_stay};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::client::ClientRequest;
@@ -62,11 +62,7 @@ pub(crate) async fn delete_job(run: &mut Run<'_>, job: JobId) -> Result<(), Erro
     if job.is_writer()
         && let Some(name) = table_of_job(run, job).await?
     {
-        let table = quoted_key(&name);
-        return Err(Error::conflict(format!(
-            "job {job} has stored rows in the table '{name}', and only a statement deletes rows: DELETE FROM \
-             {table} WHERE …, or DROP TABLE {table}"
-        )));
+        return Err(Error::conflict(rows_stay(job, &name)));
     }
     port.ask(ClientRequest::Delete(job)).await.map(drop)
 }
