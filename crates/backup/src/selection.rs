@@ -7,7 +7,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, Object, RIGHTS, schema_of};
 use cortado_sdk::Error;
 use cortado_session::tables::belongings_of;
-use cortado_session::{Kind, TABLE_OF_KEYS, snapshot_name};
+use cortado_session::{Kind, TABLE_OF_KEYS};
 use serde::{Serialize, Serializer};
 
 /// A table, a plain view, a snapshot, or a stream with its views.
@@ -54,7 +54,7 @@ impl fmt::Display for Item {
 
 impl Item {
     pub(crate) fn of_object(object: &Object) -> Self {
-        let name = snapshot_name(object).unwrap_or(&object.name).to_owned();
+        let name = object.snapshot_name().unwrap_or(&object.name).to_owned();
         Self {
             kind: object.kind.into(),
             name,

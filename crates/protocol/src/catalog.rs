@@ -17,7 +17,7 @@ pub use self::name::{Name, NameId, NameState};
 #[doc(hidden)]
 pub use self::note::{Note, NotePage};
 #[doc(hidden)]
-pub use self::object::{CHANGES, RIGHTS};
+pub use self::object::{CHANGES, RIGHTS, SNAPSHOT_PREFIX};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 #[doc(hidden)]
 pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};

@@ -7,8 +7,8 @@ use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::kind::Kind;
 use crate::rows::Rows;
+use cortado_rights::Kind;
 
 /// The outcome of a statement. Only those without rows can be serialized.
 #[derive(Debug, Serialize, Deserialize)]

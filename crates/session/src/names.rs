@@ -6,12 +6,12 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use crate::relation::Relation;
-use crate::rights::{Acl, Target};
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, Transaction};
+use cortado_rights::{Acl, Target};
 
 /// Most temporary tables of a session.
 const TABLES: usize = 256;
@@ -229,7 +229,7 @@ pub(crate) async fn check_target(run: &mut Run<'_>, target: Target<'_>) -> Resul
         Some(other) if other.definition().is_some() => {
             return run.txn.check_definer(target, false).await;
         }
-        _ => return run.txn.access().await?.check_owner(target),
+        _ => return Ok(run.txn.access().await?.check_owner(target)?),
     };
     run.txn.check(target, needed).await
 }

@@ -2,8 +2,8 @@
 
 use cortado_protocol::catalog::Object;
 
-use crate::rights::Target;
 use crate::views::named::{NamedStream, NamedView};
+use cortado_rights::Target;
 
 pub(crate) enum Relation {
     /// A table, a plain view or a snapshot. It may lack its content.

@@ -10,10 +10,10 @@ use cortado_sdk::Error;
 
 use crate::inside::Inside;
 use crate::lock::lock;
-use crate::rights::{Access, Principal, Rights, Standing};
 use crate::stream_rights::StreamRights;
 use crate::tables::definition_of;
 use crate::views::directory::Directory;
+use cortado_rights::{Access, Principal, Rights};
 
 /// Reads them. It keeps what it has read last, so that the node answers only with what has changed.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl ReplicaRights {
             lock(&self.0).clone_from(&known);
             break;
         }
-        let principal = Principal { caller: caller.clone(), standing: Standing::Caller };
+        let principal = Principal::of(caller.clone());
         Ok(StreamRights::new(Directory::new(Access::new(known.rights, principal), known.names)))
     }
 }

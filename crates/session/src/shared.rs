@@ -36,12 +36,12 @@ use self::weighed::Weighed;
 use crate::Script;
 use crate::group::{Queue, Subject};
 use crate::lock::lock;
-use crate::rights::Rights;
 use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
 use crate::tables::{ParsedDefinition, definition_of};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
+use cortado_rights::Rights;
 
 /// How long a statement waits for a round of others before it asks by itself.
 const ROUND_TIME: Duration = Duration::from_millis(100);

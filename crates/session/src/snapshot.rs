@@ -9,22 +9,13 @@ use std::ops::Range;
 
 use cortado_engine::sql::{AtSnapshot, Diagnostic, NamedQuery, SqlState, StoredColumn, nearest};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Content, Object, ObjectKind};
+use cortado_protocol::catalog::Content;
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::kind::Kind;
 use crate::tables::Table;
-
-/// How the name of a snapshot's object begins. No statement can give that name to a table.
-pub(crate) const PREFIX: &str = "\0@";
-
-/// The name of a snapshot, if the object is one.
-#[must_use]
-pub fn snapshot_name(object: &Object) -> Option<&str> {
-    object.name.strip_prefix(PREFIX).filter(|_| object.kind == ObjectKind::Snapshot)
-}
+use cortado_rights::Kind;
 
 /// The definition of a snapshot's object.
 #[derive(Serialize, Deserialize)]

@@ -13,7 +13,6 @@ use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewR
 use cortado_sdk::Error;
 
 use crate::listener::{Event, Listener};
-use crate::rights::Principal;
 use crate::shared::Reach;
 use crate::system::Known;
 use crate::tables::Table;
@@ -21,6 +20,7 @@ use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
 use crate::views::{gaps, late, requests};
 use crate::{StatementContext, Transaction};
+use cortado_rights::Principal;
 
 /// Before the name of a stream, this names its events with their hidden columns.
 pub(crate) const EVENTS_OF: &str = "#events of ";

@@ -57,7 +57,8 @@ impl StreamRights {
     /// [`Error::Forbidden`] if it lacks one.
     pub fn stream(&self, name: &str, needed: Privileges) -> Result<Option<JobId>, Error> {
         let Some(stream) = self.0.stream(name) else { return Ok(None) };
-        self.0.access().check(stream.target(), needed).map(|()| Some(stream.job()))
+        self.0.access().check(stream.target(), needed)?;
+        Ok(Some(stream.job()))
     }
 
     /// The same, if the caller may read one of its outputs. A materialized view has privileges of its own.
@@ -70,13 +71,12 @@ impl StreamRights {
         let mut found =
             views.filter(|view| view.bare == output && self.0.access().finds(view.target()));
         match found.next() {
-            Some(view) => self
-                .0
-                .access()
-                .check(view.target(), Privileges::SELECT)
-                .map(|()| Some(view.stream.job())),
+            Some(view) => {
+                self.0.access().check(view.target(), Privileges::SELECT)?;
+                Ok(Some(view.stream.job()))
+            }
             None if self.has_view(stream.as_ref(), output) && self.0.stream(name).is_some() => {
-                Err(self.0.access().denied(&format!("view {output}"), Privileges::SELECT))
+                Err(self.0.access().denied(&format!("view {output}"), Privileges::SELECT).into())
             }
             None => self.stream(name, Privileges::SELECT),
         }

@@ -37,12 +37,12 @@ use cortado_sdk::clock::cluster_time;
 use crate::draft::{Member, NewEvents, Saved};
 use crate::group::Fate;
 use crate::remote::Remote;
-use crate::rights::Access;
 use crate::shared::{Listed, Reach};
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
 use crate::{Listener, Port, Shared, local, terms};
+use cortado_rights::Access;
 
 /// The time before a statement looks again whether the catalog has a leader.
 const LEADER_PAUSE: Duration = Duration::from_millis(100);

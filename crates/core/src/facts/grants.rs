@@ -4,18 +4,17 @@
 //! No check waits for the catalog's leader, so publishers and readers go on without a majority.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cortado_catalog::Replica;
-use cortado_engine::sql::{EVERYONE, Privileges};
-use cortado_protocol::catalog::{Name, schema_of};
+use cortado_engine::sql::Privileges;
+use cortado_protocol::Edge;
+use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientError, ClientRequest};
-use cortado_protocol::rights::{Caller, Right};
+use cortado_protocol::rights::Right;
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{Edge, JobId};
-use serde::Deserialize;
+use cortado_rights::{Access, Rights};
 
 /// What a request needs of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,143 +75,66 @@ impl<'r> Need<'r> {
     pub(crate) const fn to_publish(edge: Edge) -> Self {
         if edge.is_statement() { Self::Own } else { Self::Post }
     }
+
+    /// Checks that a caller has it, of a stream with these materialized views.
+    pub(super) fn check(
+        self,
+        access: &Access,
+        stream: &Name,
+        views: &[&Name],
+    ) -> Result<(), ClientError> {
+        let has_some = |name: &Name| !access.privileges(name.into()).is_empty();
+        if !has_some(stream) && !views.iter().any(|view| has_some(view)) {
+            let right =
+                if matches!(self, Self::Post | Self::Own) { Right::Change } else { Right::Look };
+            return access.caller().may_with(right, access.rights.owner_of(stream.into()));
+        }
+        match self {
+            Self::Know => Ok(()),
+            Self::Read => access.check(stream.into(), Privileges::SELECT),
+            Self::Output(output) => {
+                let view = views.iter().copied().find(|view| view.bare() == output);
+                access.check(view.unwrap_or(stream).into(), Privileges::SELECT)
+            }
+            Self::Post => access.check(stream.into(), Privileges::INSERT),
+            Self::Own => access.check_owner(stream.into()),
+        }
+    }
 }
 
-/// What nodes read of the text that sessions write (`crates/session/src/rights/lists.rs`).
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Grants {
-    schemas: BTreeMap<String, Acl>,
-    /// The members of each role.
-    roles: BTreeMap<String, BTreeSet<String>>,
-    /// By `JOB` for a stream, and by `JOB:NAME` for a materialized view.
-    relations: BTreeMap<String, Acl>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Acl {
-    owner: Option<String>,
-    grants: BTreeMap<String, Privileges>,
-    moves_to: Option<String>,
-}
-
-/// The grants that were read last, with the catalog's version and their text.
+/// The rights that were read last, with the catalog's version and their text.
 #[derive(Default)]
-pub(crate) struct GrantsCache(RefCell<Option<(u64, String, Arc<Grants>)>>);
+pub(crate) struct GrantsCache(RefCell<Option<(u64, String, Arc<Rights>)>>);
 
 impl GrantsCache {
-    /// The grants in a replica.
-    pub(super) fn read(&self, catalog: &Replica) -> Result<Arc<Grants>, ClientError> {
+    /// The rights in a replica.
+    pub(super) fn read(&self, catalog: &Replica) -> Result<Arc<Rights>, ClientError> {
         let unknown = || ClientError::unavailable("this node has not got the cluster's grants yet");
         let Some(state) = catalog.state() else {
             return if catalog.is_in_force() { Err(unknown()) } else { Ok(Arc::default()) };
         };
         let mut cache = self.0.borrow_mut();
-        if let Some((version, text, grants)) = &mut *cache
+        if let Some((version, text, rights)) = &mut *cache
             && (*version == state.version() || text == state.rights().unwrap_or("{}"))
         {
             *version = state.version();
-            return Ok(Arc::clone(grants));
+            return Ok(Arc::clone(rights));
         }
         let text = state.rights().unwrap_or("{}");
-        let grants = Arc::new(serde_json::from_str::<Grants>(text).map_err(|_| unknown())?);
-        *cache = Some((state.version(), text.to_owned(), Arc::clone(&grants)));
-        Ok(grants)
-    }
-}
-
-impl Grants {
-    /// The owner of a stream that was given away.
-    pub(super) fn given_to(&self, stream: JobId) -> Option<&str> {
-        self.relations.get(&stream.to_string())?.owner.as_deref()
-    }
-
-    /// The schema that a name is in, with its list.
-    fn schema_of<'n>(&self, name: &'n str) -> Option<(&'n str, &Acl)> {
-        schema_of(name).and_then(|schema| Some((schema, self.schemas.get(schema)?)))
-    }
-
-    pub(crate) fn has_schema(&self, schema: &str) -> bool {
-        self.schemas.contains_key(schema)
-    }
-
-    fn of_view(&self, job: JobId, view: &str) -> Option<&Acl> {
-        let prefix = format!("{job}:");
-        self.relations.get(&format!("{prefix}{view}")).or_else(|| {
-            let later = self.relations.range(prefix.clone()..);
-            let own = later.take_while(|(key, _)| key.starts_with(&prefix));
-            own.map(|(_, acl)| acl).find(|acl| acl.moves_to.as_deref() == Some(view))
-        })
-    }
-
-    /// A name, and all roles that it is a member of.
-    fn names_of<'g>(&'g self, name: &'g str) -> BTreeSet<&'g str> {
-        let (mut names, mut open) = (BTreeSet::from([name]), vec![name]);
-        while let Some(name) = open.pop() {
-            for (role, _) in self.roles.iter().filter(|(_, members)| members.contains(name)) {
-                open.extend(names.insert(role.as_str()).then_some(role.as_str()));
-            }
-        }
-        names
-    }
-
-    pub(super) fn check(
-        &self,
-        caller: &Caller,
-        (stream, views): (&Name, &[&Name]),
-        need: Need<'_>,
-    ) -> Result<(), ClientError> {
-        let (job, names) = (stream.id.stream, self.names_of(&caller.name));
-        let of_stream = self.relations.get(&job.to_string());
-        let owner = of_stream.and_then(|acl| acl.owner.as_deref()).unwrap_or(&stream.owner);
-        let has = |acl: Option<&Acl>| {
-            if names.contains(acl.and_then(|acl| acl.owner.as_deref()).unwrap_or(owner)) {
-                return Privileges::OF_RELATIONS | Privileges::OF_SCHEMAS;
-            }
-            let all = acl.iter().flat_map(|acl| &acl.grants);
-            let own = all.filter(|(to, _)| *to == EVERYONE || names.contains(to.as_str()));
-            own.fold(Privileges::NONE, |all, (_, privileges)| all | *privileges)
-        };
-        let has_of_view = |view: &&Name| !has(self.of_view(job, view.bare())).is_empty();
-        if has(of_stream).is_empty() && !views.iter().any(has_of_view) {
-            let right =
-                if matches!(need, Need::Post | Need::Own) { Right::Change } else { Right::Look };
-            return caller.may_with(right, owner);
-        }
-        let demand = |kind: &str, name: &str, acl, needed| match has(acl).contains(needed) {
-            true => Ok(()),
-            false => Err(ClientError::forbidden(format!(
-                "permission denied for {kind} {name}: '{}' lacks {needed}; its owner or an admin can GRANT that",
-                caller.name
-            ))),
-        };
-        let view = views.iter().find(|view| need == Need::Output(view.bare()));
-        let name = view.map_or(stream.bare(), |view| view.bare());
-        if let Some((schema, acl)) = self.schema_of(name).filter(|_| need != Need::Know) {
-            demand("schema", schema, Some(acl), Privileges::USAGE)?;
-        }
-        match need {
-            Need::Know => Ok(()),
-            Need::Output(_) if view.is_some() => {
-                demand("view", name, self.of_view(job, name), Privileges::SELECT)
-            }
-            Need::Read | Need::Output(_) => demand("stream", name, of_stream, Privileges::SELECT),
-            Need::Post => demand("stream", name, of_stream, Privileges::INSERT),
-            Need::Own if names.contains(owner) => Ok(()),
-            Need::Own => Err(ClientError::forbidden(format!(
-                "must be owner of stream {name}: it belongs to '{owner}', so this takes that name or the role admin"
-            ))),
-        }
+        let rights = Arc::new(serde_json::from_str::<Rights>(text).map_err(|_| unknown())?);
+        *cache = Some((state.version(), text.to_owned(), Arc::clone(&rights)));
+        Ok(rights)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use cortado_protocol::JobId;
     use cortado_protocol::catalog::{NameId, NameState};
-    use cortado_protocol::rights::Role;
+    use cortado_protocol::rights::{Caller, Role};
     use cortado_protocol::stream::Place;
     use cortado_protocol::view::ViewId;
+    use cortado_rights::Principal;
     use serde_json::json;
 
     use super::*;
@@ -251,7 +173,7 @@ mod tests {
             version: 0,
         };
         let view = stream.of_view(ViewId(1), "billing.total", NameState::Live);
-        let grants: Grants = serde_json::from_value(json!({
+        let rights: Rights = serde_json::from_value(json!({
             "schemas": { "billing": { "owner": "finance", "grants": { "gate": "U", "board": "U", "audit": "U" } } },
             "roles": { "finance": ["bob"] },
             "relations": {
@@ -270,8 +192,11 @@ mod tests {
             // She lacks USAGE.
             ("eve", [true, false, false, false, false]),
         ] {
-            let caller = Caller::new(name, Role::Client);
-            let may = needs.map(|need| grants.check(&caller, (&stream, &[&view]), need).is_ok());
+            let access = Access::new(
+                Arc::new(rights.clone()),
+                Principal::of(Caller::new(name, Role::Client)),
+            );
+            let may = needs.map(|need| need.check(&access, &stream, &[&view]).is_ok());
             assert_eq!(may, expected, "{name}");
         }
     }

@@ -7,9 +7,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Name, NameId};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::{Caller, Right, Role};
+use cortado_rights::{Access, Kind, Principal, Rights, Target};
 
 use super::Facts;
-use super::grants::{Grants, Need};
+use super::grants::Need;
 
 /// A stream and its materialized views, as the catalog lists them.
 fn listed(state: &State, job: JobId) -> Option<(&Name, Vec<&Name>)> {
@@ -19,7 +20,7 @@ fn listed(state: &State, job: JobId) -> Option<(&Name, Vec<&Name>)> {
 
 impl Facts {
     /// The grants in this node's replica.
-    pub(crate) fn grants(&self) -> Result<Arc<Grants>, ClientError> {
+    pub(crate) fn grants(&self) -> Result<Arc<Rights>, ClientError> {
         self.grants.read(&self.catalog)
     }
 
@@ -38,7 +39,9 @@ impl Facts {
         }
         let grants = self.grants()?;
         match self.catalog.state().and_then(|state| listed(state, job)) {
-            Some((stream, views)) => grants.check(caller, (stream, &views), need),
+            Some((stream, views)) => {
+                need.check(&Access::new(grants, Principal::of(caller.clone())), stream, &views)
+            }
             None => caller.may_with(right, keeper),
         }
     }
@@ -58,7 +61,8 @@ impl Facts {
     /// The owner of a stream with this keeper.
     #[must_use]
     pub fn owner_of(&self, stream: JobId, keeper: &str) -> String {
-        let given = |grants: Arc<Grants>| grants.given_to(stream).map(str::to_owned);
-        self.grants().ok().and_then(given).unwrap_or_else(|| keeper.to_owned())
+        let target = Target { kind: Kind::Stream, id: stream, name: "", keeper };
+        self.grants()
+            .map_or_else(|_| keeper.to_owned(), |grants| grants.owner_of(target).to_owned())
     }
 }

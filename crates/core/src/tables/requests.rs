@@ -60,7 +60,8 @@ fn implied_notes(state: Option<&State>, Commit { id, drops, edits, .. }: &Commit
 
 /// Checks the name of a new stream or table that no session of a node has checked.
 pub(crate) fn check_outside_of_schemas(facts: &Facts, name: &str) -> Result<(), ClientError> {
-    let has = |schema: &&str| facts.grants().is_ok_and(|grants| grants.has_schema(schema));
+    let has =
+        |schema: &&str| facts.grants().is_ok_and(|grants| grants.schemas.contains_key(*schema));
     schema_of(&name[Name::prefix(name).len()..]).filter(has).map_or(Ok(()), |schema| {
         Err(ClientError::forbidden(format!(
             "'{schema}' is a schema, in which only SQL creates something; choose another name"

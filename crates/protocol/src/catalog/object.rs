@@ -12,6 +12,8 @@ use crate::table::TableState;
 pub const RIGHTS: (&str, &str) = ("(rights)", "\0rights");
 /// The same for the table with the older rows of `cortado_changes`.
 pub const CHANGES: (&str, &str) = ("(changes)", "\0changes");
+/// How the name of a snapshot's object begins. No statement can give that name to a table.
+pub const SNAPSHOT_PREFIX: &str = "\0@";
 
 /// An object, or a table whose first load has not ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +35,12 @@ pub struct Object {
 }
 
 impl Object {
+    /// The name of a snapshot, if the object is one.
+    #[must_use]
+    pub fn snapshot_name(&self) -> Option<&str> {
+        self.name.strip_prefix(SNAPSHOT_PREFIX).filter(|_| self.kind == ObjectKind::Snapshot)
+    }
+
     /// `OWNER:NAME`, or `SCHEMA.NAME`.
     #[must_use]
     pub fn full_name(&self) -> String {

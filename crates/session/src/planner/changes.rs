@@ -17,10 +17,9 @@ pub(super) async fn add_changes(
 ) -> Result<(), Error> {
     let access = txn.access().await?;
     if !access.reads_all() || access.name().is_empty() {
-        return Err(access.denied(
-            "table cortado_changes, which only admins and readers have",
-            Privileges::SELECT,
-        ));
+        return Err(access
+            .denied("table cortado_changes, which only admins and readers have", Privileges::SELECT)
+            .into());
     }
     txn.check_trusted()?;
     let notes = if cx.only_binds { Vec::new() } else { txn.waiting_notes().await? };

@@ -12,9 +12,9 @@ use cortado_sdk::Error;
 
 use super::pins::resolve_plain_view;
 use crate::Transaction;
-use crate::rights::{Principal, Reads, Standing, Target};
 use crate::sources::{Delegated, Sources};
 use crate::system::Layout;
+use cortado_rights::{Principal, Reads, Standing, Target};
 
 /// Stands in a key between a name and whoever looks it up.
 pub(crate) const AS: &str = " AS ";

@@ -12,7 +12,6 @@ use cortado_sdk::Error;
 
 use crate::Transaction;
 use crate::plain_view::PlainView;
-use crate::rights::{Principal, Standing};
 use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::definition_of;
@@ -20,6 +19,7 @@ use crate::transaction::attempts::Attempts;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use crate::views::requests as views;
+use cortado_rights::{Principal, Standing};
 
 /// Before the name that a pinned object had, this says that the object is gone. Nothing has such a name.
 const GONE: &str = "#gone ";

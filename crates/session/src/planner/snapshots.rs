@@ -10,10 +10,10 @@ use cortado_sdk::Error;
 use super::definers::add_query;
 use super::wanted::{Wanted, may_query_events};
 use crate::relation::Relation;
-use crate::rights::Target;
 use crate::snapshot::Member;
 use crate::sources::Sources;
 use crate::{Kind, StatementContext, Transaction};
+use cortado_rights::Target;
 
 /// Adds a member of a snapshot to the sources of a query.
 pub(super) async fn add_member(

@@ -4,8 +4,8 @@ use cortado_engine::sql::Privileges;
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
-use crate::rights::Target;
 use crate::{StatementContext, Transaction};
+use cortado_rights::Target;
 
 /// A name that a query reads, and its key in the query's catalog.
 #[derive(Clone, Copy)]

@@ -6,10 +6,10 @@ use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
-use crate::rights::Principal;
 use crate::sources::Sources;
 use crate::views::named::OpenView;
 use crate::{Run, Transaction};
+use cortado_rights::Principal;
 
 impl Run<'_> {
     /// Warns of the views whose definitions may not mean what they say.

@@ -15,10 +15,10 @@ use super::{OwnLoad, Runner};
 use crate::job::Job;
 use crate::listener::Unresumable;
 use crate::rejects::check_accepted;
-use crate::rights::Target;
 use crate::tables::{Step, Table};
 use crate::work::PLAN;
 use crate::{Kind, Run, StatementContext, Transaction};
+use cortado_rights::Target;
 
 impl Run<'_> {
     /// The id of the statement's new rows.

@@ -17,7 +17,6 @@ use cortado_stream::Columns;
 use super::{Call, Session};
 use crate::input::InputWriter;
 use crate::planner::pins::pin_views;
-use crate::rights::Rights;
 use crate::rows::RowsWriter;
 use crate::statements::description::{describe_statement, input_writer};
 use crate::statements::notes::move_notes;
@@ -32,6 +31,7 @@ use crate::streams::outbox;
 use crate::tables::definition_of;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Listener, Script, losses};
+use cortado_rights::Rights;
 
 /// The script of work that no statement has asked for.
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);

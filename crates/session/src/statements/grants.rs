@@ -7,8 +7,8 @@ use cortado_sdk::Error;
 use crate::names::undefined;
 use crate::planner::snapshots::no_such_snapshot;
 use crate::relation::Relation;
-use crate::rights::{Access, Acl, Rights};
 use crate::{Answer, Kind, Run};
+use cortado_rights::{Access, Acl, Rights};
 
 /// The name that a statement means by one that it has.
 pub(super) fn name_of<'n>(access: &'n Access, written: &'n str) -> &'n str {
@@ -128,7 +128,7 @@ fn may_grant(
         return Ok(true);
     }
     if has.is_empty() {
-        return Err(access.not_owner(what, owner));
+        return Err(access.not_owner(what, owner).into());
     }
     run.cx.warn(&format!(
         "no privileges were changed for the {what}, since only its owner '{owner}' can do that"

@@ -13,11 +13,11 @@ use crate::names::{
 };
 use crate::plain_view::PlainView;
 use crate::planner::pins::pins_of;
-use crate::rights::Rights;
 use crate::tables::definition_of;
 use crate::transaction::links::Dropped;
 use crate::work::{PLAN, all_of, columns_of, work_of};
 use crate::{Answer, Kind, Run, Transaction};
+use cortado_rights::Rights;
 
 pub(super) async fn create_plain_view(
     run: &mut Run<'_>,

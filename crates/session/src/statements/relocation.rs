@@ -14,10 +14,10 @@ use super::views::successors::changed_view;
 use crate::names::{make_room, nothing_to_drop, take_name};
 use crate::plain_view::PlainView;
 use crate::relation::Relation;
-use crate::rights::{Access, Acl, Principal, Target};
 use crate::tables::extras::companion_name;
 use crate::tables::{Table, definition_of, table_of_companion};
 use crate::{Answer, Kind, Run, Transaction};
+use cortado_rights::{Access, Acl, Principal, Target};
 
 pub(super) async fn relocate(
     run: &mut Run<'_>,

@@ -6,8 +6,8 @@ use cortado_sdk::Error;
 
 use super::grants::name_of;
 use super::plain_views::has_dependents;
-use crate::rights::{Access, Rights, Target};
 use crate::{Answer, Run};
+use cortado_rights::{Access, Rights, Target};
 
 pub(super) async fn change_roles(run: &mut Run<'_>, change: &RoleChange) -> Result<Answer, Error> {
     let access = run.txn.access().await?;

@@ -8,9 +8,9 @@ use cortado_sdk::Error;
 use super::grants::name_of;
 use super::plain_views::{check_views, has_dependents};
 use crate::relation::Relation;
-use crate::rights::{Access, Acl, Rights, Target};
 use crate::transaction::links::Dropped;
 use crate::{Answer, Run};
+use cortado_rights::{Access, Acl, Rights, Target};
 
 pub(super) async fn change_schemas(
     run: &mut Run<'_>,
@@ -81,10 +81,9 @@ fn check_owner(access: &Access, name: &str) -> Result<(), Error> {
     let acl = access.schema(name)?;
     match access.owns_schema(acl) {
         true => Ok(()),
-        false => {
-            Err(access
-                .not_owner(&format!("schema {name}"), acl.owner.as_deref().unwrap_or_default()))
-        }
+        false => Err(access
+            .not_owner(&format!("schema {name}"), acl.owner.as_deref().unwrap_or_default())
+            .into()),
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use cortado_engine::Type;
 use cortado_engine::sql::{AtSnapshot, Settings, SqlState};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, ObjectKind};
+use cortado_protocol::catalog::{Keys, ObjectKind, SNAPSHOT_PREFIX};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
@@ -21,13 +21,13 @@ use self::streams::removals_of;
 use super::plain_views::has_dependents;
 use crate::planner::pins::resolve_plain_view;
 use crate::planner::snapshots::no_such_snapshot;
-use crate::rights::Access;
-use crate::snapshot::{Definition, Member, PREFIX, Snapshot, snapshot_name};
+use crate::snapshot::{Definition, Member, Snapshot};
 use crate::tables::definition_of;
 use crate::views::directory::Directory;
 use crate::views::keeping::keeping_views;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, StatementContext, Transaction};
+use cortado_rights::Access;
 
 /// How often the tables are listed while they change, before the statement begins again.
 const LISTINGS: usize = 20;
@@ -66,10 +66,10 @@ async fn try_snapshot(run: &mut Run<'_>, name: &str, if_not_exists: bool) -> Res
         Error::bad_input("snapshots need a cluster: name its profile with --cluster")
     })?;
     port.caller().may(Right::Change)?;
-    if PREFIX.len() + name.len() > NAME_BYTES {
+    if SNAPSHOT_PREFIX.len() + name.len() > NAME_BYTES {
         return Err(Error::bad_input(format!(
             "the name of a snapshot has at most {} bytes",
-            NAME_BYTES - PREFIX.len()
+            NAME_BYTES - SNAPSHOT_PREFIX.len()
         )));
     }
     let all = run.txn.snapshots().await?;
@@ -256,7 +256,8 @@ pub(super) async fn show_snapshots(run: &mut Run<'_>) -> Result<Answer, Error> {
         }
     }
     let mut rows = Vec::new();
-    for (object, name) in objects.iter().filter_map(|object| Some((object, snapshot_name(object)?)))
+    for (object, name) in
+        objects.iter().filter_map(|object| Some((object, object.snapshot_name()?)))
     {
         let Definition { created_ms, members } = definition_of(object)?;
         let parts = object.content.iter().flat_map(|content| &content.parts);

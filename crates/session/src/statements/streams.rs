@@ -85,7 +85,7 @@ pub(super) async fn create_stream(
                     && let Err(gone) = run.txn.access().await?.schema(schema) =>
             {
                 requests::drop_stream(&*port, job).await?;
-                return Err(gone);
+                return Err(gone.into());
             }
             Ok(Started::New(_) | Started::Running(_)) => {
                 return Ok(Answer::Defined { kind: Kind::Stream, name: name.clone() });

@@ -8,7 +8,7 @@ use cortado_protocol::catalog::NameId;
 use super::inventory::{Entry, Inventory, Relation};
 use super::oids::{BTREE, DATABASE, HEAP, STREAM, Schema, default_oid};
 use super::sheet::{Sheet, yes_or_no};
-use crate::kind::Kind;
+use cortado_rights::Kind;
 
 /// The oids of three system tables.
 const PG_ATTRDEF: i64 = 2_604;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cortado_engine::postgres::acl_item;
 use cortado_engine::sql::{EVERYONE, Privileges};
 
-use crate::rights::{Access, Acl, Target};
+use cortado_rights::{Access, Acl, Target};
 
 /// The privileges on a relation or a schema, as far as a caller may know them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

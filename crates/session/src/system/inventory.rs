@@ -12,10 +12,10 @@ use cortado_protocol::catalog::NameId;
 use super::holders::Holders;
 use super::layout::{LAYOUTS, Layout};
 use super::oids::{FIRST_VIEW, Oids, SYSTEM, Schema};
-use crate::kind::Kind;
-use crate::rights::Access;
 use crate::tables::Extras;
 use crate::tables::extras::{ForeignKey, Index, column_list};
+use cortado_rights::Access;
+use cortado_rights::Kind;
 
 /// The definition of a table, a stream or a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

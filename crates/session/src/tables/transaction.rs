@@ -13,10 +13,10 @@ use cortado_protocol::part::Part;
 use super::deferrals::Deferrals;
 use super::table::Table;
 use super::temporary::TemporaryTables;
-use crate::rights::Target;
 use crate::shared::Listed;
 use crate::shared::ObjectMap;
 use crate::shared::is_running;
+use cortado_rights::Target;
 
 /// Nobody else sees its changes before the commit.
 #[derive(Clone, Debug, Default)]

@@ -12,8 +12,8 @@ use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use super::Transaction;
-use crate::rights::Target;
 use crate::tables::{CatalogTransaction, Table};
+use cortado_rights::Target;
 
 impl Transaction {
     /// The keys of some new rows of a table.
@@ -53,7 +53,7 @@ impl Transaction {
         if tables.any(|table| {
             (access.privileges(table) & (Privileges::UPDATE | Privileges::DELETE)).is_empty()
         }) {
-            return Err(access.denied("a table that the query locks", Privileges::UPDATE));
+            return Err(access.denied("a table that the query locks", Privileges::UPDATE).into());
         }
         if locks.is_empty() {
             return Ok(None);

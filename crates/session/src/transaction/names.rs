@@ -11,9 +11,9 @@ use cortado_sdk::{Error, requests};
 use super::Transaction;
 use crate::Kind;
 use crate::relation::Relation;
-use crate::rights::{Access, Target};
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
+use cortado_rights::{Access, Target};
 
 impl Transaction {
     /// The name in the first schema of a search path that has it.

@@ -14,8 +14,8 @@ use cortado_sdk::Error;
 
 use super::Transaction;
 use super::attempts::Attempts;
-use crate::rights::{Access, Principal, Rights, Standing, Target};
 use crate::{Kind, local};
+use cortado_rights::{Access, Principal, Rights, Standing, Target};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
 const RIGHTS_BYTES: usize = 500 << 10;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::blocks::{pack_text, unpack_text};
 use cortado_engine::sql::{PUBLIC, SqlState};
-use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
+use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind, SNAPSHOT_PREFIX};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_protocol::{JobId, client_key};
 use cortado_sdk::Error;
@@ -12,9 +12,9 @@ use serde_json::json;
 
 use super::Transaction;
 use crate::remote::blocks;
-use crate::rights::Target;
-use crate::snapshot::{Definition, PREFIX, Snapshot, snapshot_name};
+use crate::snapshot::{Definition, Snapshot};
 use crate::{Kind, local, terms};
+use cortado_rights::Target;
 
 /// A snapshot as it is listed.
 pub(crate) struct NamedSnapshot {
@@ -39,7 +39,7 @@ impl Transaction {
         let listed = |object: &Object| {
             Some(NamedSnapshot {
                 id: object.id,
-                name: snapshot_name(object)?.to_owned(),
+                name: object.snapshot_name()?.to_owned(),
                 owner: object.owner.clone(),
             })
         };
@@ -104,8 +104,10 @@ impl Transaction {
         self.keep([(manifest, blocks)].into()).await?;
         let definition = Definition { created_ms: terms::now_ms(), members: members.len() };
         let definition = json!(definition).to_string();
-        let (name, content) =
-            (format!("{PREFIX}{name}"), Some(Content { definition, parts, ..Content::default() }));
+        let (name, content) = (
+            format!("{SNAPSHOT_PREFIX}{name}"),
+            Some(Content { definition, parts, ..Content::default() }),
+        );
         self.catalog().await?.put(Object {
             id: id.job(),
             name,

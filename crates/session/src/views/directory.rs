@@ -15,7 +15,7 @@ use cortado_sdk::{Error, Requests};
 
 use super::named::{NamedStream, NamedView};
 use crate::plain_view::have_one_origin;
-use crate::rights::{Access, Principal};
+use cortado_rights::{Access, Principal};
 
 /// The streams and views at one moment, as a principal finds them.
 pub(crate) struct Directory {

@@ -13,9 +13,9 @@ use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
 
 use super::requests as views;
-use crate::kind::Kind;
-use crate::rights::Target;
 use crate::streams;
+use cortado_rights::Kind;
+use cortado_rights::Target;
 
 /// A stream that runs, or has ended and keeps its data.
 #[derive(Clone, Debug)]

@@ -4,8 +4,8 @@ use cortado_engine::Type;
 use cortado_engine::sql::HIDDEN;
 use cortado_sdk::Error;
 
-use crate::rights::{Acl, Target};
 use crate::{Answer, Run};
+use cortado_rights::{Acl, Target};
 
 /// Lists the grants that the caller has, and all those of what it owns. An admin or a reader sees all.
 pub(crate) async fn show_grants(run: &mut Run<'_>) -> Result<Answer, Error> {

@@ -9,17 +9,18 @@ use cortado_protocol::catalog::{Name, Object, schema_of};
 use serde::{Deserialize, Serialize};
 
 use crate::kind::Kind;
-use crate::snapshot::snapshot_name;
 
 /// How long the lists of a restore that was killed stay.
 const RESTORE_TIME: Duration = Duration::from_secs(3_600);
 
 /// All schemas, roles and grants of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rights {
-    pub(crate) schemas: BTreeMap<String, Acl>,
+#[serde(default)]
+pub struct Rights {
+    /// By their names.
+    pub schemas: BTreeMap<String, Acl>,
     /// The members of each role.
-    pub(crate) roles: BTreeMap<String, BTreeSet<String>>,
+    pub roles: BTreeMap<String, BTreeSet<String>>,
     /// By [`Target::key`]. Most relations have none.
     relations: BTreeMap<String, Acl>,
 }
@@ -27,32 +28,35 @@ pub(crate) struct Rights {
 /// The access control list of a schema or a relation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Acl {
+pub struct Acl {
     /// That of a schema, or of a stream or a materialized view that was given away.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) owner: Option<String>,
+    pub owner: Option<String>,
+    /// By their grantees.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) grants: BTreeMap<String, Privileges>,
+    pub grants: BTreeMap<String, Privileges>,
     /// Whether the owner of a plain view was an admin when it defined or granted the view. The catalog knows no other role of a name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_admins: bool,
+    pub is_admins: bool,
     /// The name that a materialized view is getting. No commit renames such a view, so its list holds under both names.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) moves_to: Option<String>,
+    pub moves_to: Option<String>,
     /// A restore writes the list before its relation. Until this time, in seconds since the Unix epoch, the list waits for that.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) waits_until: Option<u64>,
+    pub waits_until: Option<u64>,
 }
 
 /// A table, a stream, a view or a snapshot, as far as rights concern it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Target<'t> {
-    pub(crate) kind: Kind,
+pub struct Target<'t> {
+    /// What it is.
+    pub kind: Kind,
     /// That of the object, or of the stream.
-    pub(crate) id: JobId,
+    pub id: JobId,
     /// Its name without a keeper, but with its schema.
-    pub(crate) name: &'t str,
-    pub(crate) keeper: &'t str,
+    pub name: &'t str,
+    /// The catalog's owner of it.
+    pub keeper: &'t str,
 }
 
 impl Target<'_> {
@@ -67,7 +71,7 @@ impl Target<'_> {
 
 impl<'t> From<&'t Object> for Target<'t> {
     fn from(object: &'t Object) -> Self {
-        let name = snapshot_name(object).unwrap_or(&object.name);
+        let name = object.snapshot_name().unwrap_or(&object.name);
         Self { kind: object.kind.into(), id: object.id, name, keeper: &object.owner }
     }
 }
@@ -80,30 +84,32 @@ impl<'t> From<&'t Name> for Target<'t> {
 }
 
 impl Acl {
-    pub(crate) fn change(&mut self, grantee: &str, privileges: Privileges, revokes: bool) {
+    /// Grants or revokes privileges.
+    pub fn change(&mut self, grantee: &str, privileges: Privileges, revokes: bool) {
         let had = self.grants.remove(grantee).unwrap_or_default();
         let has = if revokes { had - privileges } else { had | privileges };
         self.grants.extend((!has.is_empty()).then(|| (grantee.to_owned(), has)));
     }
 
     /// Whether a name is its owner or one of its grantees.
-    pub(crate) fn names(&self, name: &str) -> bool {
+    pub fn names(&self, name: &str) -> bool {
         self.owner.as_deref() == Some(name) || self.grants.contains_key(name)
     }
 
     /// About the length of its text, under a key of this length.
-    pub(crate) fn bytes(&self, key: usize) -> usize {
+    pub fn bytes(&self, key: usize) -> usize {
         key + 32 + self.grants.keys().map(|grantee| grantee.len() + 12).sum::<usize>()
     }
 }
 
 impl Rights {
     /// The schema that a name is in, unless that is `public`. The name of a stream may have a period without being in one.
-    pub(crate) fn schema_of(&self, name: &str) -> Option<(&str, &Acl)> {
+    pub fn schema_of(&self, name: &str) -> Option<(&str, &Acl)> {
         self.schemas.get_key_value(schema_of(name)?).map(|(schema, acl)| (&**schema, acl))
     }
 
-    pub(crate) fn acl(&self, target: Target<'_>) -> Option<&Acl> {
+    /// The list of a relation, if it has one.
+    pub fn acl(&self, target: Target<'_>) -> Option<&Acl> {
         if self.relations.is_empty() {
             return None;
         }
@@ -118,24 +124,25 @@ impl Rights {
         siblings.find(|(_, acl)| acl.moves_to.as_deref() == Some(target.name)).map(|(key, _)| key)
     }
 
-    pub(crate) fn acl_mut(&mut self, target: Target<'_>) -> &mut Acl {
+    /// The list of a relation, which is made if it has none.
+    pub fn acl_mut(&mut self, target: Target<'_>) -> &mut Acl {
         self.relations.entry(target.key()).or_default()
     }
 
     /// Removes the list of a relation.
-    pub(crate) fn take(&mut self, target: Target<'_>) -> Acl {
+    pub fn take(&mut self, target: Target<'_>) -> Acl {
         self.relations.remove(&target.key()).unwrap_or_default()
     }
 
     /// Keeps a new materialized view from the list of one that was to get its name.
-    pub(crate) fn forget_move(&mut self, target: Target<'_>) {
+    pub fn forget_move(&mut self, target: Target<'_>) {
         if let Some(key) = self.moving_to(target).cloned() {
             self.relations.entry(key).and_modify(|acl| acl.moves_to = None);
         }
     }
 
     /// A materialized view belongs to the owner of its stream, unless it was given away itself.
-    pub(crate) fn owner_of<'r>(&'r self, target: Target<'r>) -> &'r str {
+    pub fn owner_of<'r>(&'r self, target: Target<'r>) -> &'r str {
         let given = |target| self.acl(target)?.owner.as_deref();
         match target.kind {
             Kind::View => given(target).or_else(|| given(Target { kind: Kind::Stream, ..target })),
@@ -146,14 +153,14 @@ impl Rights {
     }
 
     /// Whether others than its keeper may depend on a relation.
-    pub(crate) fn is_shared(&self, target: Target<'_>) -> bool {
+    pub fn is_shared(&self, target: Target<'_>) -> bool {
         self.schema_of(target.name).is_some()
             || self.acl(target).is_some()
             || self.owner_of(target) != target.keeper
     }
 
     /// A name, and all roles that it is a member of.
-    pub(crate) fn names_of(&self, name: &str) -> BTreeSet<String> {
+    pub fn names_of(&self, name: &str) -> BTreeSet<String> {
         let (mut names, mut open) = (BTreeSet::from([name.to_owned()]), vec![name]);
         while let Some(name) = open.pop() {
             for (role, _) in self.roles.iter().filter(|(_, members)| members.contains(name)) {
@@ -164,16 +171,17 @@ impl Rights {
     }
 
     /// The owners of the streams and the materialized views that were given away.
-    pub(crate) fn given_to(&self) -> impl Iterator<Item = &str> {
+    pub fn given_to(&self) -> impl Iterator<Item = &str> {
         self.relations.values().filter_map(|acl| acl.owner.as_deref())
     }
 
-    pub(crate) fn acls(&self) -> impl Iterator<Item = &Acl> {
+    /// The lists of all schemas and relations.
+    pub fn acls(&self) -> impl Iterator<Item = &Acl> {
         self.schemas.values().chain(self.relations.values())
     }
 
     /// Keeps only the lists of these relations, under their present names, and those that wait for a restore.
-    pub(crate) fn retain<'t>(&mut self, present: impl Iterator<Item = Target<'t>>, now: Duration) {
+    pub fn retain<'t>(&mut self, present: impl Iterator<Item = Target<'t>>, now: Duration) {
         let waiting =
             self.relations.iter().filter(|(_, acl)| acl.waits_until > Some(now.as_secs()));
         let mut kept = BTreeMap::from_iter(waiting.map(|(key, acl)| (key.clone(), acl.clone())));
@@ -186,19 +194,19 @@ impl Rights {
     }
 
     /// Drops the lists that still wait for relations with these ids.
-    pub(crate) fn end_restore(&mut self, ids: &BTreeSet<JobId>) {
+    pub fn end_restore(&mut self, ids: &BTreeSet<JobId>) {
         let is_own = |key: &str| id_of(key).is_some_and(|id| ids.contains(&id));
         self.relations.retain(|key, acl| acl.waits_until.is_none() || !is_own(key));
     }
 
     /// Its text in the catalog.
-    pub(crate) fn into_text(mut self) -> String {
+    pub fn into_text(mut self) -> String {
         self.relations.retain(|_, acl| *acl != Acl::default());
         serde_json::json!(self).to_string()
     }
 
     /// Keeps only some schemas, the lists of the relations with some ids, and the roles that these name.
-    pub(crate) fn narrow(&mut self, schemas: &BTreeSet<String>, ids: &BTreeMap<JobId, JobId>) {
+    pub fn narrow(&mut self, schemas: &BTreeSet<String>, ids: &BTreeMap<JobId, JobId>) {
         self.schemas.retain(|name, _| schemas.contains(name));
         self.relations.retain(|key, _| id_of(key).is_some_and(|id| ids.contains_key(&id)));
         let is_named = |role: &String| {
@@ -209,7 +217,7 @@ impl Rights {
     }
 
     /// Adds the schemas and the roles of a backup that it lacks, and the lists of the relations that get these new ids.
-    pub(crate) fn restore(&mut self, backup: &Self, ids: &BTreeMap<JobId, JobId>, now: Duration) {
+    pub fn restore(&mut self, backup: &Self, ids: &BTreeMap<JobId, JobId>, now: Duration) {
         let waits_until = Some((now + RESTORE_TIME).as_secs());
         for (name, acl) in &backup.schemas {
             self.schemas.entry(name.clone()).or_insert_with(|| acl.clone());

@@ -4,21 +4,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_engine::sql::{EVERYONE, OWN_SCHEMA, Privileges, SqlState};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::{Caller, Right, Role};
-use cortado_sdk::Error;
 
-use super::{Acl, Rights, Target};
 use crate::kind::Kind;
+use crate::lists::{Acl, Rights, Target};
 
 /// For whom names are looked up and privileges are checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Principal {
-    pub(crate) caller: Caller,
-    pub(crate) standing: Standing,
+pub struct Principal {
+    /// Its name and its role.
+    pub caller: Caller,
+    /// Its part in the statement.
+    pub standing: Standing,
 }
 
+/// The part that a principal has in a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub enum Standing {
     /// It has sent the statement.
     Caller,
     /// The same with a derived token, which owns nothing and reads only plain views.
@@ -28,27 +31,35 @@ pub(crate) enum Standing {
 }
 
 impl Principal {
-    pub(crate) fn definer(name: &str, is_admin: bool) -> Self {
+    /// The sender of a request.
+    pub const fn of(caller: Caller) -> Self {
+        Self { caller, standing: Standing::Caller }
+    }
+
+    /// The owner of a plain view.
+    pub fn definer(name: &str, is_admin: bool) -> Self {
         let role = if is_admin { Role::Admin } else { Role::Member };
         Self { caller: Caller::new(name, role), standing: Standing::Definer }
     }
 
     /// The session itself, which looks at all relations for a caller, and shows none of their rows.
-    pub(crate) fn inspector(name: &str) -> Self {
-        Self { caller: Caller::new(name, Role::Admin), standing: Standing::Caller }
+    pub fn inspector(name: &str) -> Self {
+        Self::of(Caller::new(name, Role::Admin))
     }
 }
 
 /// A principal with the rights that hold for its statement. Cloning is cheap.
 #[derive(Clone)]
-pub(crate) struct Access {
-    pub(crate) rights: Arc<Rights>,
+pub struct Access {
+    /// Those of all principals.
+    pub rights: Arc<Rights>,
     /// The principal, with its name and its roles.
     who: Arc<(Principal, BTreeSet<String>)>,
 }
 
 impl Access {
-    pub(crate) fn new(rights: Arc<Rights>, principal: Principal) -> Self {
+    /// What these rights give a principal.
+    pub fn new(rights: Arc<Rights>, principal: Principal) -> Self {
         let names = match &*principal.caller.name {
             "" => BTreeSet::new(),
             name => rights.names_of(name),
@@ -57,27 +68,32 @@ impl Access {
     }
 
     /// The same rights for another principal.
-    pub(crate) fn of(&self, principal: Principal) -> Self {
+    pub fn of(&self, principal: Principal) -> Self {
         Self::new(Arc::clone(&self.rights), principal)
     }
 
-    pub(crate) fn caller(&self) -> &Caller {
+    /// The principal's name and role.
+    pub fn caller(&self) -> &Caller {
         &self.who.0.caller
     }
 
-    pub(crate) fn name(&self) -> &str {
+    /// The principal's name.
+    pub fn name(&self) -> &str {
         &self.caller().name
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    /// The principal's part in the statement.
+    pub fn standing(&self) -> Standing {
         self.who.0.standing
     }
 
-    pub(crate) fn is_admin(&self) -> bool {
+    /// Whether it has the role admin.
+    pub fn is_admin(&self) -> bool {
         self.caller().role == Role::Admin
     }
 
-    pub(crate) fn reads_all(&self) -> bool {
+    /// Whether its role lets it read every relation.
+    pub fn reads_all(&self) -> bool {
         matches!(self.caller().role, Role::Admin | Role::Reader)
     }
 
@@ -86,12 +102,12 @@ impl Access {
     }
 
     /// Whether it has all that a name or a role has.
-    pub(crate) fn acts_for(&self, name: &str) -> bool {
+    pub fn acts_for(&self, name: &str) -> bool {
         self.is_admin() || !self.only_reads() && self.who.1.contains(name)
     }
 
     /// Whether a grant to a name counts for it.
-    pub(crate) fn is_grantee(&self, name: &str) -> bool {
+    pub fn is_grantee(&self, name: &str) -> bool {
         self.who.1.contains(name) || name == EVERYONE && !self.who.1.is_empty()
     }
 
@@ -102,7 +118,7 @@ impl Access {
     }
 
     /// What grants give it of a relation.
-    pub(crate) fn granted(&self, target: Target<'_>) -> Privileges {
+    pub fn granted(&self, target: Target<'_>) -> Privileges {
         let acl = self.rights.acl(target).filter(|_| !self.is_kept_from(target));
         acl.map_or(Privileges::NONE, |acl| self.granted_by(acl))
     }
@@ -113,11 +129,13 @@ impl Access {
             && !matches!(target.kind, Kind::PlainView | Kind::Snapshot)
     }
 
-    pub(crate) fn owns(&self, target: Target<'_>) -> bool {
+    /// Whether it acts for a relation's owner.
+    pub fn owns(&self, target: Target<'_>) -> bool {
         self.is_admin() || self.acts_for(self.rights.owner_of(target))
     }
 
-    pub(crate) fn privileges(&self, target: Target<'_>) -> Privileges {
+    /// What it may do with a relation, by its role, as an owner, or by grants.
+    pub fn privileges(&self, target: Target<'_>) -> Privileges {
         match self.caller().role {
             _ if self.owns(target) => Privileges::OF_RELATIONS,
             Role::Reader => Privileges::SELECT,
@@ -125,11 +143,13 @@ impl Access {
         }
     }
 
-    pub(crate) fn owns_schema(&self, acl: &Acl) -> bool {
+    /// Whether it acts for a schema's owner.
+    pub fn owns_schema(&self, acl: &Acl) -> bool {
         self.acts_for(acl.owner.as_deref().unwrap_or_default())
     }
 
-    pub(crate) fn privileges_in(&self, acl: &Acl) -> Privileges {
+    /// What it may do in a schema.
+    pub fn privileges_in(&self, acl: &Acl) -> Privileges {
         match self.caller().role {
             _ if self.owns_schema(acl) => Privileges::OF_SCHEMAS,
             Role::Reader => Privileges::USAGE,
@@ -138,22 +158,22 @@ impl Access {
     }
 
     /// Whether a relation is its own for the nodes, too, or its role reads everything.
-    pub(crate) fn keeps(&self, target: Target<'_>) -> bool {
+    pub fn keeps(&self, target: Target<'_>) -> bool {
         self.reads_all() || self.name() == target.keeper && self.owns(target)
     }
 
     /// Whether its snapshots have a relation.
-    pub(crate) fn holds(&self, target: Target<'_>) -> bool {
+    pub fn holds(&self, target: Target<'_>) -> bool {
         self.keeps(target) || matches!(target.kind, Kind::Stream | Kind::View) && self.owns(target)
     }
 
     /// Whether it has got a stream that another name may have started.
-    pub(crate) fn may_hold_more(&self) -> bool {
+    pub fn may_hold_more(&self) -> bool {
         self.rights.given_to().any(|owner| self.acts_for(owner))
     }
 
     /// Whether its statements can name a relation. Only the names in schemas are no secret.
-    pub(crate) fn finds(&self, target: Target<'_>) -> bool {
+    pub fn finds(&self, target: Target<'_>) -> bool {
         self.reads_all()
             || self.standing() == Standing::Definer
             || self.standing() == Standing::Caller && self.name() == target.keeper
@@ -162,7 +182,7 @@ impl Access {
     }
 
     /// Whether its lists show a relation.
-    pub(crate) fn lists(&self, target: Target<'_>) -> bool {
+    pub fn lists(&self, target: Target<'_>) -> bool {
         match self.rights.schema_of(target.name) {
             _ if self.reads_all() => true,
             Some((_, acl)) if self.owns_schema(acl) => true,
@@ -172,14 +192,14 @@ impl Access {
     }
 
     /// Whether a schema, a role or a grant may give it more than it keeps.
-    pub(crate) fn may_have_more(&self) -> bool {
+    pub fn may_have_more(&self) -> bool {
         let concerns =
             |acl: &Acl| acl.grants.keys().chain(&acl.owner).any(|name| self.is_grantee(name));
         self.who.1.len() > 1 || self.rights.acls().any(concerns)
     }
 
     /// Of the schemas in a search path, those that exist and that it may use.
-    pub(crate) fn searched<'p>(&'p self, path: &[&'p str]) -> Vec<&'p str> {
+    pub fn searched<'p>(&'p self, path: &[&'p str]) -> Vec<&'p str> {
         let usable = |schema: &'p str| match self.rights.schemas.get(schema) {
             // Anybody can create a schema with another caller's name.
             _ if schema == OWN_SCHEMA => {
@@ -193,28 +213,31 @@ impl Access {
     }
 
     /// Checks that it may look for a name in the schema of that name.
-    pub(crate) fn check_usage(&self, name: &str) -> Result<(), Error> {
+    pub fn check_usage(&self, name: &str) -> Result<(), ClientError> {
         match self.rights.schema_of(name).filter(|_| self.standing() != Standing::Definer) {
             Some((schema, _)) => self.check_in(schema, Privileges::USAGE),
             None => Ok(()),
         }
     }
 
-    pub(crate) fn check_in(&self, schema: &str, needed: Privileges) -> Result<(), Error> {
+    /// Checks that it has privileges in a schema.
+    pub fn check_in(&self, schema: &str, needed: Privileges) -> Result<(), ClientError> {
         match self.privileges_in(self.schema(schema)?).contains(needed) {
             true => Ok(()),
             false => Err(self.denied(&format!("schema {schema}"), needed)),
         }
     }
 
-    pub(crate) fn schema(&self, name: &str) -> Result<&Acl, Error> {
+    /// The list of a schema, which has to exist.
+    pub fn schema(&self, name: &str) -> Result<&Acl, ClientError> {
         self.rights.schemas.get(name).ok_or_else(|| {
             let message = format!("there is no schema '{name}'; CREATE SCHEMA {name} makes it");
-            Error::coded(SqlState::NO_SUCH_SCHEMA, message)
+            ClientError::bad_input(SqlState::NO_SUCH_SCHEMA.with(message).to_string())
         })
     }
 
-    pub(crate) fn check(&self, target: Target<'_>, needed: Privileges) -> Result<(), Error> {
+    /// Checks that it has privileges on a relation, and may use its schema.
+    pub fn check(&self, target: Target<'_>, needed: Privileges) -> Result<(), ClientError> {
         self.check_usage(target.name)?;
         let lacking = needed - self.privileges(target);
         if lacking.is_empty() {
@@ -222,7 +245,7 @@ impl Access {
         }
         self.caller().may(Right::Write)?;
         if self.is_kept_from(target) {
-            return Err(Error::forbidden(format!(
+            return Err(ClientError::forbidden(format!(
                 "permission denied for {} {}: a derived token reads only granted views that use token_subject()",
                 target.kind, target.name
             )));
@@ -230,7 +253,8 @@ impl Access {
         Err(self.denied(&format!("{} {}", target.kind, target.name), lacking))
     }
 
-    pub(crate) fn check_owner(&self, target: Target<'_>) -> Result<(), Error> {
+    /// Checks that it owns a relation, and may use its schema.
+    pub fn check_owner(&self, target: Target<'_>) -> Result<(), ClientError> {
         self.check_usage(target.name)?;
         if self.owns(target) {
             return Ok(());
@@ -241,32 +265,34 @@ impl Access {
     }
 
     /// The owner of a schema may drop all that is in it.
-    pub(crate) fn check_drop(&self, target: Target<'_>) -> Result<(), Error> {
+    pub fn check_drop(&self, target: Target<'_>) -> Result<(), ClientError> {
         match self.rights.schema_of(target.name) {
             Some((_, acl)) if self.owns_schema(acl) => Ok(()),
             _ => self.check_owner(target),
         }
     }
 
-    pub(crate) fn denied(&self, what: &str, lacking: Privileges) -> Error {
+    /// The error for privileges that it lacks.
+    pub fn denied(&self, what: &str, lacking: Privileges) -> ClientError {
         let who = match self.standing() {
             Standing::Definer => "the owner of a view that reads it, ",
             _ => "",
         };
-        Error::forbidden(format!(
+        ClientError::forbidden(format!(
             "permission denied for {what}: {who}'{}' lacks {lacking}; its owner or an admin can GRANT that",
             self.name()
         ))
     }
 
-    pub(crate) fn not_owner(&self, what: &str, owner: &str) -> Error {
-        Error::forbidden(format!(
+    /// The error for what belongs to another name.
+    pub fn not_owner(&self, what: &str, owner: &str) -> ClientError {
+        ClientError::forbidden(format!(
             "must be owner of {what}: it belongs to '{owner}', so this takes that name or the role admin"
         ))
     }
 
     /// With whose rights it reads the sources of a plain view; `None` for its own.
-    pub(crate) fn definer_of(&self, view: Target<'_>, reads: Reads) -> Option<Principal> {
+    pub fn definer_of(&self, view: Target<'_>, reads: Reads) -> Option<Principal> {
         let is_own = view.keeper == self.name();
         let switches = match (self.standing(), self.caller().role) {
             (Standing::Definer | Standing::Derived, _) => true,
@@ -282,9 +308,9 @@ impl Access {
 
 /// What a plain view reads.
 #[derive(Clone, Copy)]
-pub(crate) struct Reads {
+pub struct Reads {
     /// Events, which a reader can query only by a grant.
-    pub(crate) events: bool,
+    pub events: bool,
     /// Relations in schemas, for which its owner needs no `USAGE`.
-    pub(crate) schemas: bool,
+    pub schemas: bool,
 }

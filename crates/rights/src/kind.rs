@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 /// What has a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Kind {
     /// A stored table.
     Table,
@@ -44,7 +43,7 @@ impl From<Shown> for Kind {
 
 impl Kind {
     /// Its words in `CREATE` and `DROP`.
-    pub(crate) const fn keywords(self) -> &'static str {
+    pub const fn keywords(self) -> &'static str {
         match self {
             Self::Table => "TABLE",
             Self::Stream => "STREAM",
