@@ -1,7 +1,8 @@
 //! One clock of several is wrong, and destroys nothing.
 
+use cortado_sdk::publisher::now_ms;
 use serde_json::{Value, json};
-use tests::cluster::{ShiftedClock, wait_for};
+use tests::cluster::{ShiftedClock, Webhook, wait_for};
 
 use super::meter::Meter;
 
@@ -133,4 +134,23 @@ fn a_coordinator_whose_clock_is_behind_stops_no_spending_at_other_nodes() {
             && line.contains("illness=\"clock\"")
     };
     assert!(metrics.lines().any(is_blame), "{metrics}");
+}
+
+/// Receivers refuse a request whose time is minutes off.
+#[test]
+fn a_webhook_has_the_time_of_the_cluster_although_its_coordinator_is_days_ahead() {
+    let (meter, webhook) = (Meter::up(3, &[USAGE[0]]), Webhook::start());
+    let wrong = meter.cluster.coordinator(&meter.job());
+    ShiftedClock::of(&meter.cluster, &wrong).set_ahead(2 * DAY);
+    await_blame(&meter, &wrong);
+    assert_eq!(meter.cluster.coordinator(&meter.job()), wrong);
+    let before_s = now_ms() / 1000;
+    meter.csv(&format!(
+        "CREATE MATERIALIZED VIEW total WITH (webhook = '{}') AS SELECT id, sum(n) AS n FROM usage GROUP BY ALL;
+         INSERT INTO usage (id, n) VALUES ('a', 1)",
+        webhook.url()
+    ));
+    let request = wait_for("the row", 30, || webhook.requests().pop());
+    let sent_s: i64 = request.headers["webhook-timestamp"].parse().unwrap();
+    assert!((before_s - 30..=now_ms() / 1000 + 30).contains(&sent_s), "{sent_s}");
 }

@@ -89,3 +89,30 @@ fn forget_old(root: &Path, seen: &Seen, passed: SystemTime) -> io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dataset_goes_by_the_time_of_the_cluster_and_outlasts_a_clock_that_was_behind() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = folder.path();
+        let make = |name: &str| {
+            let path = folder::home(root, "ann").join(name);
+            std::fs::create_dir_all(&path).unwrap();
+            std::fs::File::open(&path).unwrap().set_modified(UNIX_EPOCH).unwrap();
+            path
+        };
+        let old = make("old");
+        let seen = look(root, &Seen::new(), None).unwrap();
+        let misdated = make("misdated");
+        let seen = look(root, &seen, Some(Instant::now())).unwrap();
+        let left_at = |passed| {
+            forget_old(root, &seen, passed).unwrap();
+            [old.exists(), misdated.exists()]
+        };
+        assert_eq!(left_at(UNIX_EPOCH + KEPT), [true, true]);
+        assert_eq!(left_at(UNIX_EPOCH + 2 * KEPT), [false, true]);
+    }
+}
