@@ -94,7 +94,7 @@ fn each_line_of_a_request_is_answered() {
         case_line(2, 1, "nowhere"),
         case_line(3, 2, "sur"),
     ];
-    let receipt = post(&first, &root, None, &lines).json();
+    let receipt = post(&first, &root, None, &lines).receipt();
     assert_eq!((&receipt["received"], &receipt["accepted"]), (&json!(4), &json!(2)));
     assert_eq!(receipt["publisher"], "http:root@node-1");
     let dead = receipt["dead"].as_array().unwrap();
@@ -114,7 +114,7 @@ fn each_line_of_a_request_is_answered() {
         let (_, rest) = line.split_once(',').unwrap();
         format!("{{{rest}")
     });
-    let without = post(&first, &root, None, &bare).json();
+    let without = post(&first, &root, None, &bare).receipt();
     assert_eq!(without["accepted"], 0);
     for http in [&first, &second, &first] {
         assert_eq!(post(http, &root, Some("upload-7"), &bare).json()["accepted"], 2);

@@ -70,9 +70,9 @@ pub(crate) fn flaws<'b>(
 pub(crate) struct Invalid {
     /// The events of the request, valid or not.
     pub(crate) received: usize,
-    /// How many of them are not valid.
-    pub(crate) count: usize,
-    /// The first ones, with their places in the request, from 0.
+    /// The places of those that are not valid, from 0.
+    pub(crate) places: Vec<usize>,
+    /// The first ones, with their places.
     pub(crate) listed: Vec<(usize, Flaw)>,
 }
 
@@ -84,7 +84,7 @@ impl Invalid {
 
     /// Takes the outcome of the next event.
     pub(crate) fn push(&mut self, flaw: Option<Flaw>) {
-        self.count += usize::from(flaw.is_some());
+        self.places.extend(flaw.is_some().then_some(self.received));
         let listed = flaw.filter(|_| self.listed.len() < LISTED);
         self.listed.extend(listed.map(|flaw| (self.received, flaw)));
         self.received += 1;
@@ -95,16 +95,25 @@ impl Invalid {
         let Some((at, Flaw { reason, path, .. })) = self.listed.first() else {
             return String::new();
         };
-        let path = if path.is_empty() { String::new() } else { format!(" (at {path})") };
-        let which = match (self.received, self.count) {
-            (1, _) => "the event is not valid".to_owned(),
-            (all, 1) => format!("event {} of {all} is not valid", at + 1),
-            (all, count) => {
-                format!("{count} of {all} events are not valid, first event {}", at + 1)
-            }
-        };
-        format!("{which}: {reason}{path}; nothing was stored")
+        let first = sentence((self.places.len(), self.received), at + 1, reason, path);
+        format!("{first}; nothing was stored")
     }
+}
+
+/// Says how many of all events are not valid, and why the first one is not. Its number counts from 1.
+pub(crate) fn sentence(
+    (count, all): (usize, usize),
+    event: usize,
+    reason: &str,
+    path: &str,
+) -> String {
+    let path = if path.is_empty() { String::new() } else { format!(" (at {path})") };
+    let which = match (all, count) {
+        (1, _) => "the event is not valid".to_owned(),
+        (_, 1) => format!("event {event} of {all} is not valid"),
+        _ => format!("{count} of {all} events are not valid, first event {event}"),
+    };
+    format!("{which}: {reason}{path}")
 }
 
 impl FromIterator<Option<Flaw>> for Invalid {

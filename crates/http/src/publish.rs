@@ -1,5 +1,5 @@
 //! Events by `POST`: reads the whole request, passes its events to this node's publisher for the client, and
-//! answers once all are durable. A request that is refused with 4xx stores nothing.
+//! answers once all are durable. If one of them does not count, the answer is 422. Any other 4xx stores nothing.
 
 mod cloud_event;
 mod form;
@@ -59,7 +59,7 @@ pub(crate) struct How {
     )),
     security(("token" = [])),
     responses(
-        (status = 200, body = Receipt),
+        (status = 200, body = Receipt, description = "all events are durable and valid"),
         (status = 400, body = StrictProblem, description = "no JSON object, a damaged body, a wrong parameter or header, or an invalid event in a strict request"),
         (status = 401, body = Problem, description = "no token"),
         (status = 403, body = Problem, description = "the token may not post to this stream"),
@@ -68,6 +68,7 @@ pub(crate) struct How {
         (status = 409, body = Problem, description = "the stream has ended, or is to end"),
         (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, before and after decompression, and 262,144 events"),
         (status = 415, body = Problem, description = "an unknown media type, charset or content encoding"),
+        (status = 422, body = Receipt, description = "some events do not count, and are dead letters. The others count if they have ids of their own"),
         (status = 503, body = Problem, description = "the events may not be durable, too many wait, or the stream is full: post them again"),
     )
 )]

@@ -165,7 +165,7 @@ impl Publisher {
         let (count, mut valid) = (posts.len(), Vec::new());
         for post in posts {
             match self.check(&post, &terms).await {
-                Ok(Invalid { count: 0, .. }) => valid.push(post),
+                Ok(invalid) if invalid.places.is_empty() => valid.push(post),
                 // The client may have left.
                 refused => drop(post.answer.send(refused.map(Posted::Invalid))),
             }

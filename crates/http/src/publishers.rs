@@ -84,8 +84,6 @@ pub(crate) struct Route {
     pub(crate) node: NodeId,
     /// Whether it imports old data.
     pub(crate) backfill: bool,
-    /// Whether one invalid event refuses all of its request.
-    pub(crate) is_strict: bool,
 }
 
 /// One publisher.
@@ -231,12 +229,13 @@ impl Publishers {
         route: &Route,
         batches: Arc<[Events]>,
         is_single: bool,
+        is_strict: bool,
     ) -> Result<Posted, Refused> {
         let (answer, answered) = oneshot::channel();
         let may_share =
             is_single && !route.backfill && route.plan.has_columns() && are_live(&batches);
         let publisher = if may_share { self.for_single(route) } else { self.of(route) };
-        let post = Post { batches, is_strict: route.is_strict, answer };
+        let post = Post { batches, is_strict, answer };
         publisher.posts.try_send(post).map_err(|refused| match refused {
             TrySendError::Full(_) => Refused::new(
                 StatusCode::SERVICE_UNAVAILABLE,

@@ -39,7 +39,10 @@ class Client:
                 with closing(http.client.HTTPConnection(self.address, timeout=ATTEMPT_SECONDS)) as connection:
                     connection.request("POST", f"/api/v1/{path}", body, headers)
                     response = connection.getresponse()
-                    if response.status == http.HTTPStatus.OK:
+                    # Some of the generated events are invalid. The others count.
+                    if response.status == http.HTTPStatus.OK or (
+                        response.status == http.HTTPStatus.UNPROCESSABLE_ENTITY and path.endswith("/events")
+                    ):
                         return json.load(response)
                     problem = f"{response.status} {response.read().decode()}"
                 if response.status != http.HTTPStatus.SERVICE_UNAVAILABLE:

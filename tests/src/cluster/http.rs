@@ -41,6 +41,18 @@ impl Answer {
         serde_json::from_str(&self.body).expect("JSON")
     }
 
+    /// The receipt of a post.
+    ///
+    /// # Panics
+    /// Unless the status is 200 for events that all count, and otherwise 422.
+    #[must_use]
+    pub fn receipt(&self) -> Value {
+        let receipt: Value = serde_json::from_str(&self.body).expect("JSON");
+        let expected = if receipt["accepted"] == receipt["received"] { 200 } else { 422 };
+        assert_eq!(self.status, expected, "{}", self.body);
+        receipt
+    }
+
     /// Why the request was refused.
     ///
     /// # Panics

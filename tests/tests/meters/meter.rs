@@ -151,6 +151,6 @@ impl Meter {
 
     /// Posts events, and returns the receipt.
     pub(super) fn post(&self, events: &[Value]) -> Value {
-        self.try_post(events).json()
+        self.try_post(events).receipt()
     }
 }

@@ -141,7 +141,7 @@ fn every_way_out_keeps_all_digits(cluster: Cluster) {
     let meter = Meter::on(cluster, &[&usage("retention = '90d'"), &view]);
     let events = [prompt(1, "11-05T10:00", "acme", 1), prompt(2, "11-05T10:00", "acme", "dead")];
     let body = Value::from(events).to_string().replace("\"0.001\"", amount);
-    assert_eq!(meter.send("POST", "streams/usage/events", &body).json()["dead_count"], 1);
+    assert_eq!(meter.send("POST", "streams/usage/events", &body).receipt()["dead_count"], 1);
     meter.events(&["stop", "--wait"]);
     let written = |command: &str, option: &str| {
         let file = meter.write("out.ndjson", "");

@@ -88,7 +88,7 @@ fn a_replay_counts_the_retries_of_a_post_without_ids_once(cluster: Cluster) {
             .cluster
             .http("node-1")
             .send("POST", "/api/v1/streams/usage/events", &headers, event.as_bytes())
-            .json()
+            .receipt()
     };
     assert_eq!([post(), post()].map(|receipt| receipt["dead_count"].clone()), [1, 1]);
     meter.csv(WIDEN);

@@ -41,7 +41,7 @@ fn the_answer_names_events_that_are_too_late(cluster: Cluster) {
             event_at(&format!("{id}-in-time"), now_ms() - DAY_MS),
             event_at(id, now_ms() - 9 * DAY_MS),
         ];
-        let receipt = stream.post(&[], body.join("\n")).json();
+        let receipt = stream.post(&[], body.join("\n")).receipt();
         let counts =
             ["received", "accepted", "dead_count", "too_late"].map(|count| &receipt[count]);
         assert_eq!(counts, [2, 1, 1, 1], "{receipt}");
@@ -82,10 +82,10 @@ fn a_stream_is_found_as_soon_as_it_runs(cluster: Cluster) {
 fn a_producer_of_invalid_events_holds_no_window_open(cluster: Cluster) {
     let bench = Bench::new(cluster);
     let stream = bench.start("noisy", PLAIN);
-    assert_eq!(stream.post(&[], "{}").status, 200);
+    assert_eq!(stream.post(&[], "{}").status, 422);
     stream.publish([event("a", "acme"), event_at("b", now_ms())].join("\n")).run().ok();
     wait_for("the window, while invalid events keep coming", 30, || {
-        assert_eq!(stream.post(&[], "{}").json()["accepted"], 0);
+        assert_eq!(stream.post(&[], "{}").receipt()["accepted"], 0);
         (stream.windows("w")[AT] == json!({ "acme": 1 })).then_some(())
     });
 }
@@ -101,7 +101,7 @@ fn a_dead_letter_of_the_future_moves_no_watermark(cluster: Cluster) {
 
     let stream = bench.start("posted", &keys);
     let without_id = json!({ "time": time_text(now_ms()) });
-    assert_eq!(stream.post(&[], format!("{future}{without_id}{}", event("a", "acme"))).status, 200);
+    assert_eq!(stream.post(&[], format!("{future}{without_id}{}", event("a", "acme"))).status, 422);
     let watermark = wait_for("the publisher's watermark", 30, || {
         stream.status()["publishers"][0]["watermark"].as_str().map(str::to_owned)
     });

@@ -179,7 +179,7 @@ fn a_large_request_is_cut_into_batches_and_each_event_is_answered() {
 
     let mut elements = events(10_000, "birch");
     elements.insert(9_000, "{\"id\": }".to_owned());
-    let receipt = stream.post(GZIP, gzip(format!("\n[\n{}\n]", elements.join(",\n")))).json();
+    let receipt = stream.post(GZIP, gzip(format!("\n[\n{}\n]", elements.join(",\n")))).receipt();
     let counts = ["received", "accepted", "dead_count"].map(|count| &receipt[count]);
     assert_eq!(counts, [10_001, 10_000, 1]);
     let dead = &receipt["dead"][0];
@@ -190,7 +190,7 @@ fn a_large_request_is_cut_into_batches_and_each_event_is_answered() {
     });
     assert_eq!(letter.json()["raw"], elements[9_000]);
 
-    let receipt = stream.post(&[], "{}\n".repeat(5_000)).json();
+    let receipt = stream.post(&[], "{}\n".repeat(5_000)).receipt();
     assert_eq!(receipt["dead_count"], 5_000);
     assert_eq!(receipt["dead"].as_array().unwrap().len(), 4_096);
     assert_eq!(stream.end(), [13_000, 0, 5_001]);
@@ -257,7 +257,7 @@ fn what_can_not_be_read_is_refused_and_nothing_of_it_is_stored() {
     // Among other events, one that is nested too deeply costs only itself.
     let deep = event("deep", "acme")
         .replace('}', &format!(",\"a\":{}{}}}", "[".repeat(200), "]".repeat(200)));
-    assert_eq!(stream.post(&[], format!("{deep}\n{good}")).json()["accepted"], 3);
+    assert_eq!(stream.post(&[], format!("{deep}\n{good}")).receipt()["accepted"], 3);
     // The command sends what it can read, and says what it can't.
     stream.publish(cut_off).run().exits(2, &["line 1 is broken"]);
     assert_eq!(stream.end(), [4, 0, 2]);

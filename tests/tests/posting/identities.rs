@@ -13,6 +13,7 @@ tests::share_cluster!(
         times_may_be_unix_times_spelled_otherwise_or_left_to_the_receiver,
         a_missing_group_is_null_a_key_may_have_a_dot_and_a_sum_is_refused,
         events_without_ids_count_once_for_each_key_and_body,
+        events_without_own_ids_wait_for_their_repaired_request,
         dead_letters_without_ids_count_once_however_often_they_are_replayed
     ]
 );
@@ -124,6 +125,35 @@ fn events_without_ids_count_once_for_each_key_and_body(cluster: Cluster) {
     }
 }
 
+fn events_without_own_ids_wait_for_their_repaired_request(cluster: Cluster) {
+    let bench = Bench::new(cluster);
+    let key = [("Idempotency-Key", "k")];
+    for (name, id, headers, own) in [
+        ("keyed", "'id'", &key[..], false),
+        ("tagged", "false", &key, false),
+        ("plain", "false", &[], false),
+        ("own", "'id'", &key, true),
+    ] {
+        let stream = bench.start(name, &format!("id = {id}\ntime = 'time'"));
+        let body = |time: &str| {
+            let mut events = [AT, time, AT].map(|time| json!({ "time": time, "subject": "acme" }));
+            for (id, event) in events.iter_mut().enumerate().filter(|_| own) {
+                event["id"] = id.into();
+            }
+            format!("\n{}", ndjson(events))
+        };
+        let answer = stream.post(headers, body("soon"));
+        let (receipt, counted) = (answer.receipt(), if own { 2 } else { 0 });
+        let counts = ["received", "accepted", "dead_count"].map(|count| &receipt[count]);
+        assert_eq!(counts, [3, counted, 1], "{name}");
+        assert_eq!([&receipt["dead"][0]["event"], &receipt["dead"][0]["line"]], [2, 3]);
+        assert_eq!(answer.json_error().contains("post them again"), !own, "{receipt}");
+        assert_eq!(stream.accepts(headers, body(AT)), 3);
+        assert_eq!(stream.end(), [3, counted, 1], "{name}");
+        assert_eq!(stream.rows("deadletter.validation")[0]["dead_id"], receipt["dead"][0]["id"]);
+    }
+}
+
 fn dead_letters_without_ids_count_once_however_often_they_are_replayed(cluster: Cluster) {
     let bench = Bench::new(cluster);
     let keys = "id = false\ntime = 'time'\nevents_at = 'in'\n[schemas]\nenvelope = 'event.json'";
@@ -135,7 +165,7 @@ fn dead_letters_without_ids_count_once_however_often_they_are_replayed(cluster: 
     // Each event has the key of the wrapper, too.
     let event = json!({ "time": AT, "in": { "time": AT, "subject": "nested" } });
     assert_eq!(
-        stream.post(&[], json!({ "in": [event, event] }).to_string()).json()["dead_count"],
+        stream.post(&[], json!({ "in": [event, event] }).to_string()).receipt()["dead_count"],
         2
     );
     tests::cluster::wait_for("the dead letters", 30, || {

@@ -122,7 +122,7 @@ fn each_role_gets_what_it_may_at_each_door() {
     let owner = &team[0].1;
     let _ = owner
         .send("POST", "/api/v1/streams/billing.usage/events", r#"{"id": "bad", "time": "never"}"#)
-        .json();
+        .receipt();
     let letter = tests::cluster::wait_for("a dead letter", 30, || {
         let rows =
             owner.send("GET", "/api/v1/streams/billing.usage/deadletter.validation", "").body;

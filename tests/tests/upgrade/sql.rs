@@ -16,7 +16,7 @@ pub(super) fn csv(cluster: &Released, statements: &str) -> String {
 pub(super) fn post(cluster: &Released, stream: &str, events: &[u8]) -> Value {
     let headers = [("Authorization", &*bearer(cluster, "gateway"))];
     let path = format!("/api/v1/streams/{stream}/events");
-    cluster.http("node-1").send("POST", &path, &headers, events).json()
+    cluster.http("node-1").send("POST", &path, &headers, events).receipt()
 }
 
 /// Checks that each query in a folder of `answers/sql/` gives the bytes that the old program gave.

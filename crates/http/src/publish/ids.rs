@@ -42,7 +42,7 @@ impl Key {
         let mut content = Context::new(&SHA256);
         framed.batches.iter().for_each(|events| content.update(events.payload()));
         let content = data_encoding::HEXLOWER.encode(content.finish().as_ref());
-        let Framed { batches: before, lines } = framed;
+        let Framed { batches: before, lines, mut has_made_ids } = framed;
         let (mut batches, mut numbers) = (Vec::new(), lines.iter().enumerate());
         for events in before {
             for (line, (number, &at)) in events.lines().zip(&mut numbers) {
@@ -52,11 +52,12 @@ impl Key {
                     _ => self.id(&format!("{content}.{number}")),
                 };
                 let text = line.claimed.and_then(|_| with_id(plan, rules, line.text, id));
+                has_made_ids |= text.is_some();
                 let text = text.as_deref().unwrap_or(line.text);
                 Events::push_to(&mut batches, Line { text, ..line });
             }
         }
-        Framed { batches, lines }
+        Framed { batches, lines, has_made_ids }
     }
 
     /// An id from the key, and from what tells an event from the others.

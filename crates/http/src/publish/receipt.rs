@@ -1,12 +1,15 @@
 //! The answers to a post: for events that are durable, and for those that a strict request may not have.
 
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
 use cortado_protocol::stream::Place;
 use cortado_sdk::publisher::{Events, Stored};
 use cortado_stream::StreamPlan;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::invalid::{Flaw, Invalid, flaws};
+use crate::answer::{Answer, refusal};
+use crate::invalid::{Flaw, Invalid, flaws, sentence};
 
 /// Most dead letters that a receipt lists.
 const LISTED: usize = 4_096;
@@ -14,15 +17,19 @@ const LISTED: usize = 4_096;
 /// What became of the events of a request.
 #[derive(Default, Serialize, ToSchema)]
 pub(crate) struct Receipt {
+    /// If an event does not count: what happened and what to do, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    error: Option<String>,
     /// The publisher of these events, as in the stream's status and in dead letters.
     publisher: String,
     /// Their batch; the first one if they fill several.
     batch: u64,
     /// Events of the request, valid or not.
     received: usize,
-    /// How many of them are valid and in time. Whether one is a copy of another event, its window says.
+    /// How many of them are stored, valid and in time. Whether one is a copy of another event, its window says.
     accepted: usize,
-    /// How many are not: they are dead letters.
+    /// How many are dead letters.
     dead_count: usize,
     /// How many of the dead letters are valid, but came after their window was retired.
     too_late: usize,
@@ -48,43 +55,72 @@ pub(crate) struct NotValid {
 }
 
 impl Receipt {
-    /// The receipt for the batches of a request. `lines` has the line of each event.
+    /// The receipt for the batches of a request. `lines` has the line of each event of the request, and `places` says
+    /// which of these events the batches have.
     pub(super) fn of<'b>(
         plan: &StreamPlan,
         batches: impl Iterator<Item = (&'b Events, &'b Stored)>,
         lines: &[u64],
+        mut places: impl Iterator<Item = usize>,
     ) -> Self {
-        let mut receipt = Self::default();
-        for (events, stored) in batches {
-            if receipt.received == 0 {
+        let mut receipt = Self { received: lines.len(), ..Self::default() };
+        for (number, (events, stored)) in batches.enumerate() {
+            if number == 0 {
                 (receipt.publisher, receipt.batch) = (stored.publisher.clone(), stored.place.batch);
             }
-            receipt.add(plan, events, stored, lines);
+            let flaws = (stored.place.position..).zip(flaws(plan, events, stored));
+            for ((position, flaw), at) in flaws.zip(&mut places) {
+                match flaw {
+                    Some(flaw) => {
+                        receipt.add(flaw, Place { position, ..stored.place }, lines[at], at)
+                    }
+                    None => receipt.accepted += 1,
+                }
+            }
         }
         receipt
     }
 
-    fn add(&mut self, plan: &StreamPlan, events: &Events, stored: &Stored, lines: &[u64]) {
-        for (position, flaw) in (0..).zip(flaws(plan, events, stored)) {
-            self.received += 1;
-            let Some(Flaw { kind, reason, path, is_too_late }) = flaw else {
-                self.accepted += 1;
-                continue;
-            };
-            self.too_late += usize::from(is_too_late);
-            self.dead_count += 1;
-            if self.dead.len() < LISTED {
-                let id =
-                    Place { position: stored.place.position + position, ..stored.place }.to_text();
-                let (line, event) = (lines[self.received - 1], self.received);
-                self.dead.push(NotValid { line, event, id, output: kind.output(), reason, path });
-            }
+    fn add(
+        &mut self,
+        Flaw { kind, reason, path, is_too_late }: Flaw,
+        letter: Place,
+        line: u64,
+        at: usize,
+    ) {
+        self.too_late += usize::from(is_too_late);
+        self.dead_count += 1;
+        if self.dead.len() < LISTED {
+            let (id, event) = (letter.to_text(), at + 1);
+            self.dead.push(NotValid { line, event, id, output: kind.output(), reason, path });
         }
+    }
+
+    /// Whether some of the stored events count, and others of the request do not.
+    pub(super) const fn is_partial(&self) -> bool {
+        self.accepted != 0 && self.accepted != self.received
     }
 
     /// Whether all events count.
     pub(super) const fn is_clean(&self) -> bool {
-        self.dead_count == 0
+        self.accepted == self.received
+    }
+
+    /// It is a success only if all events count.
+    pub(super) fn answer(self) -> Response {
+        let Some(NotValid { event, reason, path, .. }) = self.dead.first() else {
+            return Answer::json(&self).to(&HeaderMap::new());
+        };
+        let first = sentence((self.dead_count, self.received), *event, reason, path);
+        let others = match self.received - self.dead_count {
+            0 => "",
+            _ if self.accepted > 0 => "; the other events count",
+            _ => {
+                "; the other events have no ids of their own, so they were not stored: post them again"
+            }
+        };
+        let error = Some(format!("{first}; the dead letters keep that{others}"));
+        refusal(StatusCode::UNPROCESSABLE_ENTITY, &Self { error, ..self })
     }
 }
 
@@ -125,7 +161,7 @@ impl StrictProblem {
         };
         Self {
             error: invalid.message(),
-            invalid_count: invalid.count,
+            invalid_count: invalid.places.len(),
             invalid: invalid.listed.into_iter().map(event).collect(),
         }
     }

@@ -17,7 +17,7 @@ use super::framed::{self, Framed, Limits};
 use super::ids::Key;
 use super::product::{self, Translation};
 use super::receipt::{Receipt, StrictProblem};
-use crate::answer::{Answer, Refused, refusal};
+use crate::answer::{Refused, refusal};
 use crate::body::{self, BODY_BYTES, BODY_TIME};
 use crate::names::{self, Asker, Purpose};
 use crate::products::Product;
@@ -98,7 +98,7 @@ impl Request<'_> {
         let answer = self.store(&route, &body, &mut large).await;
         let may_be_replaced = match &answer {
             // The events may be valid in a new stream with this name.
-            Ok(answer) => answer.status().is_client_error(),
+            Ok(answer) => self.order.is_strict && answer.status().is_client_error(),
             Err(refused) => names::may_be_replaced(refused.status()),
         };
         if !may_be_replaced {
@@ -130,7 +130,6 @@ impl Request<'_> {
             client: self.order.caller.name.clone(),
             node: self.site.config.node,
             backfill: self.order.backfill,
-            is_strict: self.order.is_strict,
         })
     }
 
@@ -207,50 +206,80 @@ impl Request<'_> {
         body: &Bytes,
         large: &mut Option<Place>,
     ) -> Result<Response, Refused> {
-        let (Framed { batches, lines }, translation) = self.frame(route, body, large).await?;
-        let (batches, plan): (Arc<[Events]>, _) = (batches.into(), Arc::clone(&route.plan));
+        let (framed, translation) = self.frame(route, body, large).await?;
+        let (Framed { batches, lines, has_made_ids }, plan) = (framed, Arc::clone(&route.plan));
+        // A repaired request would give its valid events other ids, or none, and they would count twice.
+        let is_all_or_none = self.order.is_strict || has_made_ids || plan.id_fields().is_empty();
+        let (batches, is_tiny): (Arc<[Events]>, _) = (batches.into(), self.is_tiny(body.len()));
+        let publishers = &self.site.publishers;
         let posted = match &translation {
-            Some(Translation { invalid, .. }) if invalid.count > 0 => {
+            Some(Translation { invalid, .. }) if !invalid.places.is_empty() => {
                 Posted::Invalid(invalid.clone())
             }
             _ if batches.is_empty() => Posted::Stored(Vec::new()),
-            _ => {
-                self.site
-                    .publishers
-                    .post(route, Arc::clone(&batches), self.is_tiny(body.len()))
-                    .await?
-            }
+            _ => publishers.post(route, Arc::clone(&batches), is_tiny, is_all_or_none).await?,
         };
         let stored = match (posted, &translation) {
             (Posted::Stored(stored), _) => stored,
             (Posted::Invalid(invalid), Some(own)) => {
                 return Ok(own.product.refuse_events(&invalid));
             }
-            (Posted::Invalid(invalid), None) => {
+            (Posted::Invalid(invalid), None) if self.order.is_strict => {
                 return Ok(refusal(StatusCode::BAD_REQUEST, &StrictProblem::of(invalid, &lines)));
             }
+            (Posted::Invalid(invalid), None) => {
+                return self.store_dead(route, batches, lines, invalid.places).await;
+            }
         };
-        let (is_all_valid, is_strict) =
-            (stored.iter().all(|stored| stored.is_all_valid), route.is_strict);
+        let is_all_valid = stored.iter().all(|stored| stored.is_all_valid);
         let is_quick = is_all_valid && (translation.is_none() || body.len() <= TINY_BYTES);
         let answer = move || {
             let batches = batches.iter().zip(&stored);
-            let receipt = Receipt::of(&plan, batches.clone(), &lines);
-            if is_strict && !receipt.is_clean() {
+            let receipt = Receipt::of(&plan, batches.clone(), &lines, 0..);
+            if is_all_or_none && !receipt.is_clean() {
                 return Err(changed_meanwhile());
             }
             let arrivals =
                 batches.flat_map(|(events, stored)| events.lines().map(|_| stored.sent_at_ms));
             Ok(match translation {
                 Some(translation) => translation.answer(arrivals),
-                None => Answer::json(&receipt).to(&HeaderMap::new()),
+                None => receipt.answer(),
             })
         };
-        if is_quick { answer() } else { self.site.publishers.work(answer).await? }
+        if is_quick { answer() } else { publishers.work(answer).await? }
+    }
+
+    /// Stores only the events at these places, which become dead letters.
+    async fn store_dead(
+        &self,
+        route: &Route,
+        batches: Arc<[Events]>,
+        lines: Vec<u64>,
+        places: Vec<usize>,
+    ) -> Result<Response, Refused> {
+        let (publishers, plan) = (&self.site.publishers, Arc::clone(&route.plan));
+        let choose = move || {
+            let (mut dead, all) = (Vec::new(), batches.iter().flat_map(Events::lines));
+            for (_, line) in all.enumerate().filter(|(at, _)| places.binary_search(at).is_ok()) {
+                Events::push_to(&mut dead, line);
+            }
+            (Arc::<[Events]>::from(dead), places)
+        };
+        let (dead, places) = publishers.work(choose).await?;
+        let Posted::Stored(stored) =
+            publishers.post(route, Arc::clone(&dead), false, false).await?
+        else {
+            unreachable!("only a strict post is found invalid");
+        };
+        let answer = move || {
+            let receipt = Receipt::of(&plan, dead.iter().zip(&stored), &lines, places.into_iter());
+            if receipt.is_partial() { Err(changed_meanwhile()) } else { Ok(receipt.answer()) }
+        };
+        publishers.work(answer).await?
     }
 }
 
-/// A strict request has passed its check, and has left a dead letter all the same. Neither 2xx nor 4xx would be true.
+/// The stream has judged a request otherwise than its check. Neither 2xx nor 4xx would be true.
 fn changed_meanwhile() -> Refused {
     let message = "the stream's columns, schemas or retired windows changed during this request, so some events \
                    count and others are dead letters: post them again to learn which are not valid";
