@@ -135,7 +135,7 @@ fn each_line_of_a_request_is_answered() {
         (Some(&*rita), "k", EVENTS, event, 403, "'rita' is a reader"),
         (Some(&alice), "k", EVENTS, event, 403, "role"),
         (Some(&root), "k", "/api/v1/streams/none/events", event, 404, "no stream 'none'"),
-        (Some(&root), "a b", EVENTS, event, 400, "Idempotency-Key"),
+        (Some(&root), &"k".repeat(256), EVENTS, event, 400, "Idempotency-Key"),
         (Some(&root), "k", "/api/v1/streams/events/events?backfil=1", event, 400, "backfil"),
         (Some(&root), "k", EVENTS, b"\n\n", 400, "no events"),
         (Some(&root), "k", EVENTS, &many, 413, "262144 events"),

@@ -48,7 +48,7 @@ pub(crate) struct How {
     params(
         ("name" = String, Path, description = "the stream's name"),
         How,
-        ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 visible ASCII characters"),
+        ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 characters"),
         ("Content-Encoding" = Option<String>, Header, description = "gzip, deflate, zstd or identity"),
     ),
     request_body(content(

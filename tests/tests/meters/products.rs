@@ -11,6 +11,7 @@ tests::share_cluster!(
     3,
     [
         cloud_events_count_once_in_every_mode,
+        openmeter_reads_encoded_data_and_takes_the_zero_time_for_none,
         lago_gets_its_events_back_and_its_own_refusals,
         both_versions_of_stripe_give_one_event,
         a_timestamp_that_no_column_reads_is_the_time_of_its_event,
@@ -132,6 +133,23 @@ fn cloud_events_count_once_in_every_mode(cluster: Cluster) {
     assert_eq!(counts(&product.meter), [12, 6, 0]);
 }
 
+fn openmeter_reads_encoded_data_and_takes_the_zero_time_for_none(cluster: Cluster) {
+    let product = Product::on(
+        cluster,
+        "(id text PRIMARY KEY, time timestamp DEFAULT now(), n bigint AS (data.n))",
+    );
+    let event = json!({ "id": "a", "source": "api", "type": "call", "subject": "acme", "time": "0001-01-01T00:00:00Z" });
+    let encoded = |data: &str| {
+        with(event.clone(), "data_base64", data_encoding::BASE64.encode(data.as_bytes()).into())
+    };
+    for wrong in [encoded("seven"), with(encoded("{}"), "data", json!({}))] {
+        let said = refusal(&product.post(EVENTS, &[JSON], wrong), 400);
+        assert!(said["detail"].as_str().unwrap().contains("(at /data_base64)"), "{said}");
+    }
+    assert_eq!(product.post(EVENTS, &[JSON], encoded("{\r\n  \"n\": 7\r\n}\n")).status, 204);
+    assert_eq!(product.meter.csv("SELECT n FROM usage WHERE time > '2025-01-01'"), ["7"]);
+}
+
 fn lago_gets_its_events_back_and_its_own_refusals(cluster: Cluster) {
     let product = Product::on(
         cluster,
@@ -224,7 +242,7 @@ fn both_versions_of_stripe_give_one_event(cluster: Cluster) {
         let id = |more: &[_]| {
             product.post(path, &[&[media], more].concat(), &body).json()["identifier"].take()
         };
-        let (key, other) = (format!("{path}-1"), format!("{path}-2"));
+        let (key, other) = (format!("{path} café 08:00"), format!("{path} cafè 08:00"));
         let ids = [&key, &key, &other].map(|key| id(&[("Idempotency-Key", key)]));
         assert!(ids[0].is_string() && ids[0] == ids[1] && ids[0] != ids[2], "{ids:?}");
         assert_ne!(id(&[]), id(&[]));

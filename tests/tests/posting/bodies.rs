@@ -164,6 +164,7 @@ fn cloud_events_count_in_each_mode(cluster: Cluster) {
     );
     let batch = Value::from_iter(["b0", "b1", "b2"].map(structured)).to_string();
     assert_eq!(stream.accepts(&media("application/cloudevents-batch+json"), &batch), 3);
+    assert_eq!(stream.accepts(&media("application/cloudevents-batch+json"), " [ ]\n"), 0);
     assert_eq!(stream.post(&media("application/cloudevents+avro"), &batch).status, 415);
     let by_data = json!({ "[{\"tokens\":5}]": 1, "{a,b}": 1, "null": 2 });
     stream.ends_with(&json!({ "café \"1\"": by_data, "acme": { "5": 4 } }));

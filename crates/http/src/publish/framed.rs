@@ -97,9 +97,10 @@ impl Framed {
         limits: Limits,
     ) -> Result<Self, Refused> {
         let (mut framed, mut framer) = (Self::default(), Framer::new(plan.clone(), Rules::NEWEST));
-        let mut piece = vec![0; bytes.clamp(512, PIECE_BYTES)];
+        let (mut piece, mut has_array) = (vec![0; bytes.clamp(512, PIECE_BYTES)], false);
         loop {
             let len = text.read(&mut piece).map_err(unreadable)?;
+            has_array = has_array || framed.lines.is_empty() && piece[..len].contains(&b'[');
             let mut keep = |number, line: Line<'_>| {
                 if !line.is_blank() && framed.lines.len() <= limits.events() {
                     Events::push_to(&mut framed.batches, line);
@@ -115,7 +116,9 @@ impl Framed {
                 break;
             }
         }
-        if framed.events().all(|line| line.claimed.is_none()) {
+        // A sender that flushes on a timer posts empty batches.
+        let is_empty_batch = has_array && framed.lines.is_empty();
+        if !is_empty_batch && framed.events().all(|line| line.claimed.is_none()) {
             return Err(Refused::bad(
                 "no events: the body has no JSON object. Expected NDJSON, objects or an array of them, each of \
                  at most 64 KiB and 127 levels; a compressed body needs a Content-Encoding",

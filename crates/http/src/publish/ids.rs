@@ -16,25 +16,23 @@ use super::framed::Framed;
 use crate::answer::Refused;
 
 /// Longest key of a request.
-const KEY_BYTES: usize = 255;
+const KEY_CHARS: usize = 255;
 
 /// The key of a request, behind the name of its client.
 #[derive(Clone)]
-pub(super) struct Key(String);
+pub(super) struct Key(Vec<u8>);
 
 impl Key {
     /// The key in the headers, if there is one.
     pub(super) fn of(headers: &HeaderMap, client: &str) -> Result<Option<Self>, Refused> {
         let Some(key) = headers.get("idempotency-key") else { return Ok(None) };
-        let text = key.to_str().ok().filter(|key| {
-            (1..=KEY_BYTES).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
-        });
-        let wrong = || {
-            Refused::bad(format!(
-                "an Idempotency-Key has 1 to {KEY_BYTES} visible ASCII characters"
-            ))
-        };
-        Ok(Some(Self(format!("{client}\0{}", text.ok_or_else(wrong)?))))
+        let key = key.as_bytes();
+        if !(1..=KEY_CHARS).contains(&String::from_utf8_lossy(key).chars().count()) {
+            return Err(Refused::bad(format!(
+                "an Idempotency-Key has 1 to {KEY_CHARS} characters"
+            )));
+        }
+        Ok(Some(Self([client.as_bytes(), key].join(&0))))
     }
 
     /// The same events, with an id for each that lacks one.
@@ -62,14 +60,14 @@ impl Key {
 
     /// An id from the key, and from what tells an event from the others.
     pub(super) fn id(&self, event: &str) -> Uuid {
-        uuid_of(&format!("{event}\0{}", self.0))
+        uuid_of([event.as_bytes(), &self.0].join(&0))
     }
 }
 
 /// A UUID of version 8 (RFC 9562), from the hash of a text.
-pub(super) fn uuid_of(text: &str) -> Uuid {
+pub(super) fn uuid_of(text: impl AsRef<[u8]>) -> Uuid {
     let mut bytes = [0; 16];
-    bytes.copy_from_slice(&digest(&SHA256, text.as_bytes()).as_ref()[..16]);
+    bytes.copy_from_slice(&digest(&SHA256, text.as_ref()).as_ref()[..16]);
     Builder::from_custom_bytes(bytes).into_uuid()
 }
 
@@ -106,7 +104,7 @@ mod tests {
         let (plan, form) =
             (StreamPlan::parse(&plan).unwrap(), Form::of(&HeaderMap::new()).unwrap());
         let framed = Framed::of(&plan, &form, body.into(), Limits::SMALL).unwrap();
-        let framed = Key(key.to_owned()).identify(&plan, rules, framed);
+        let framed = Key(key.into()).identify(&plan, rules, framed);
         framed.events().map(|line| String::from_utf8_lossy(line.text).into_owned()).collect()
     }
 

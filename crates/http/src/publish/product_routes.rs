@@ -68,7 +68,7 @@ pub(crate) async fn lago_batch(site: State<Arc<Site>>, request: Request) -> Resp
 /// Takes a meter event as version 1 of Stripe's API does: a form with `event_name` and `payload[KEY]`, and perhaps
 /// `identifier` and `timestamp`. The token is a publisher's for exactly one stream, which gets the event.
 #[utoipa::path(post, path = "/v1/billing/meter_events", tag = "other products",
-    params(("Idempotency-Key" = Option<String>, Header, description = "1 to 255 visible ASCII characters")),
+    params(("Idempotency-Key" = Option<String>, Header, description = "1 to 255 characters")),
     request_body(content = Object, content_type = "application/x-www-form-urlencoded"),
     security(("token" = [])),
     responses(
@@ -91,7 +91,7 @@ pub(crate) async fn stripe_v1(site: State<Arc<Site>>, request: Request) -> Respo
 /// Takes a meter event as version 2 of Stripe's API does: an object with `event_name` and `payload`, and perhaps
 /// `identifier` and `timestamp`. The token is a publisher's for exactly one stream, which gets the event.
 #[utoipa::path(post, path = "/v2/billing/meter_events", tag = "other products",
-    params(("Idempotency-Key" = Option<String>, Header, description = "1 to 255 visible ASCII characters")),
+    params(("Idempotency-Key" = Option<String>, Header, description = "1 to 255 characters")),
     request_body(content = Object, content_type = "application/json"),
     security(("token" = [])),
     responses(

@@ -28,10 +28,8 @@ impl Event {
     /// Reads a JSON object. A field that is null is left out, because one client sends what another one omits.
     pub(super) fn of(json: &RawValue) -> Result<Self, Flaw> {
         check_size(json.get().len())?;
-        // Outside of texts these are blanks, and inside they are escaped.
-        let line = json.get().replace(['\n', '\r'], " ");
         let mut fields: BTreeMap<String, Box<RawValue>> =
-            serde_json::from_str(&line).map_err(|_| Flaw::new("it is not a JSON object"))?;
+            serde_json::from_str(json.get()).map_err(|_| Flaw::new("it is not a JSON object"))?;
         fields.retain(|_, value| value.get() != "null");
         Ok(Self { fields, time: None })
     }
@@ -92,9 +90,11 @@ impl Event {
         self.time.map_or(arrival_ms, SentTime::unix_ms)
     }
 
-    /// Its JSON, with the fields in the order of their names.
+    /// Its JSON on one line, with the fields in the order of their names.
     pub(super) fn json(&self) -> String {
-        serde_json::to_string(&self.fields).expect("JSON serializes to memory")
+        let json = serde_json::to_string(&self.fields).expect("JSON serializes to memory");
+        // Outside of texts these are blanks, and inside they are escaped.
+        json.replace(['\n', '\r'], " ")
     }
 
     /// The line that a stream gets.

@@ -99,7 +99,7 @@ impl<'e> LagoEvent<'e> {
                 .map(|name| event.text(name).unwrap_or_default());
         let none = || serde_json::from_str("{}").expect("it is JSON");
         Self {
-            lago_id: uuid_of(&format!("{external_subscription_id}\0{transaction_id}")).to_string(),
+            lago_id: uuid_of(format!("{external_subscription_id}\0{transaction_id}")).to_string(),
             transaction_id,
             external_subscription_id,
             code,
