@@ -85,6 +85,7 @@ fn every_form_counts_by_http_from_a_file_and_from_a_pipe(cluster: Cluster) {
     let wrapped =
         |subject| format!(r#"{{"batch":[{}],"at":"{AT}"}}"#, events(3, subject).join(","));
     assert_eq!(stream.accepts(JSON, wrapped("acme")), 3);
+    assert_eq!(stream.accepts(JSON, r#"{"batch": []}"#), 0);
     assert_eq!(stream.accepts(JSON, event("bare", "cedar")), 1);
     stream.publish(wrapped("birch")).run().ok();
     stream.ends_with(&json!({ "acme": 3, "birch": 3, "cedar": 1 }));
@@ -164,7 +165,9 @@ fn cloud_events_count_in_each_mode(cluster: Cluster) {
     );
     let batch = Value::from_iter(["b0", "b1", "b2"].map(structured)).to_string();
     assert_eq!(stream.accepts(&media("application/cloudevents-batch+json"), &batch), 3);
-    assert_eq!(stream.accepts(&media("application/cloudevents-batch+json"), " [ ]\n"), 0);
+    for empty in ["[]", " [ ]\n", "[\r\n]\r\n"] {
+        assert_eq!(stream.accepts(&media("application/cloudevents-batch+json"), empty), 0);
+    }
     assert_eq!(stream.post(&media("application/cloudevents+avro"), &batch).status, 415);
     let by_data = json!({ "[{\"tokens\":5}]": 1, "{a,b}": 1, "null": 2 });
     stream.ends_with(&json!({ "café \"1\"": by_data, "acme": { "5": 4 } }));

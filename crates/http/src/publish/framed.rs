@@ -116,9 +116,13 @@ impl Framed {
                 break;
             }
         }
-        // A sender that flushes on a timer posts empty batches.
-        let is_empty_batch = has_array && framed.lines.is_empty();
-        if !is_empty_batch && framed.events().all(|line| line.claimed.is_none()) {
+        // A sender that flushes on a timer posts empty batches. The framer makes a line of one that has no wrapper.
+        let solid =
+            framed.events().flat_map(|line| line.text).filter(|byte| !byte.is_ascii_whitespace());
+        if solid.eq(b"[]") || has_array && framed.lines.is_empty() {
+            return Ok(Self::default());
+        }
+        if framed.events().all(|line| line.claimed.is_none()) {
             return Err(Refused::bad(
                 "no events: the body has no JSON object. Expected NDJSON, objects or an array of them, each of \
                  at most 64 KiB and 127 levels; a compressed body needs a Content-Encoding",
