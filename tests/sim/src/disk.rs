@@ -385,6 +385,7 @@ impl World {
         let offset = bytes.start + (pick >> 8) % (bytes.end - bytes.start);
         let flipped = self.nodes[node].storage.flip_bit(&name, offset as usize, (pick % 8) as u8);
         if flipped {
+            tracing::trace!("a bit of {record:?} flips at {}", self.nodes[node].id);
             self.copies.remove_record(node, record);
         }
         flipped

@@ -174,6 +174,7 @@ impl SimNode {
         };
         let opened = Log::open(self.storage.clone(), log_config, rng.random(), &mut deliver);
         let (log, recovery) = opened.ok()?;
+        tracing::trace!("{} has opened its log: {:?}", self.id, recovery.report);
         self.log_id = Some(LogId(recovery.log_id));
         core.set_log(LogId(recovery.log_id));
         if self.is_restored {

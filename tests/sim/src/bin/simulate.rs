@@ -48,7 +48,7 @@ struct Flags {
     /// Members that stay away and go out, for each seed. One of 17 seeds has that anyway.
     #[arg(long, conflicts_with_all = ["one", "large", "streams", "sql", "nodes", "views", "losses", "upgrades", "writers", "plant"])]
     outages: bool,
-    /// Only the seeds with a rolling upgrade.
+    /// Only the seeds with an upgrade.
     #[arg(long, conflicts_with_all = ["one", "large", "views", "losses"])]
     upgrades: bool,
     /// Only the seeds that run SQL.
