@@ -289,7 +289,7 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
     let before = closed(8);
     assert_eq!(before.iter().map(|row| row["total"].as_u64().unwrap()).sum::<u64>(), 200);
     let late = ["events", "publish", "--publisher", "b", "--from", &second, "--backfill"];
-    let sent = cluster.cortado(&late).args(&["--json"]).run().ok().json();
+    let sent = cluster.cortado(&late).args(&["--json"]).run().exits(1, &["1 of the events"]).json();
     assert_eq!((&sent["events"], &sent["dead"]), (&json!(202), &json!(1)));
     let after = closed(before.len() + 8);
     let (windows, _) = model(lines.iter().map(|line| (line.clone(), true)));
@@ -314,7 +314,7 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
     let strange = options.event(1_000).line.replace("\"region\":\"", "\"region\":\"x");
     let strange = write("strange.ndjson", &[strange]);
     let sent = ["events", "publish", "--publisher", "s", "--backfill", "--from", &strange];
-    assert_eq!(cluster.cortado(&sent).args(&["--json"]).run().ok().json()["dead"], 1);
+    assert_eq!(cluster.cortado(&sent).args(&["--json"]).run().exits(1, &[]).json()["dead"], 1);
     let schemas = cluster.path("schemas");
     let envelope = schemas.join("envelope.json");
     let text = std::fs::read_to_string(&envelope).unwrap();

@@ -12,6 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::args::PublishArguments;
 use super::output::{self, Output, grouped};
 use super::publish_input::{Origin, convert};
+use super::rejects::MaxRejects;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
 use crate::publish::outcome::{Run, TooLate};
@@ -139,6 +140,8 @@ pub(super) async fn run(
         }
         None => Source::Synthetic(synthetic),
     };
+    let expects_invalid =
+        matches!(source, Source::Synthetic(_)) && invalid > 0.0 && !arguments.strict;
     let options =
         Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
     if !named {
@@ -168,30 +171,49 @@ pub(super) async fn run(
     };
     let too_late = late.as_ref().ok().map(|late| late.events + late.earlier);
     report(&publisher, &counts, &run, late, output).await?;
-    if !arguments.strict {
-        return Ok(());
-    }
-    let mut invalid = counts.dead.load(Ordering::Relaxed);
-    if counts.known.load(Ordering::Relaxed) > 0 {
-        invalid = invalid.max(run.invalid().await?);
-    }
-    check_strictly(
-        too_late.map(|late| late + invalid),
-        converted.map_or(0, |events| events.rejected),
-    )
+    let sent = counts.dead.load(Ordering::Relaxed);
+    let invalid = match counts.known.load(Ordering::Relaxed) {
+        _ if expects_invalid => 0,
+        0 => sent,
+        _ => sent.max(run.invalid().await?),
+    };
+    let (events, rejected) =
+        (counts.events.load(Ordering::Relaxed), converted.map_or(0, |events| events.rejected));
+    Losses { events, invalid, too_late, rejected }.check(arguments.max_rejects)
 }
 
-/// Fails unless each row and each event is known to count.
-fn check_strictly(dead: Option<u64>, rejected: u64) -> Result<(), Error> {
-    let why = match (dead, rejected) {
-        (Some(0), 0) => return Ok(()),
-        (None, _) => "it is not known whether all events came in time".to_owned(),
-        (Some(0), _) => format!("{} of the rows were rejected", grouped(rejected)),
-        (Some(dead), _) => {
-            format!("{} of the events are dead letters; see `cortado events dead`", grouped(dead))
+/// What of a publisher's input does not count.
+struct Losses {
+    /// All events that this run has sent.
+    events: u64,
+    invalid: u64,
+    /// `None` if the coordinator has not said it.
+    too_late: Option<u64>,
+    /// Rows of a file that have given no event.
+    rejected: u64,
+}
+
+impl Losses {
+    /// Fails unless they are known to be within the limit.
+    fn check(&self, limit: MaxRejects) -> Result<(), Error> {
+        let Self { events, invalid, too_late, rejected } = *self;
+        let dead = invalid + too_late.unwrap_or(events.saturating_sub(invalid));
+        // The dead letters may include those of an interrupted run.
+        if limit.allows(dead + rejected, events.max(dead) + rejected) {
+            return Ok(());
         }
-    };
-    Err(Error::Ended(format!("--strict: {why}. The valid events count")))
+        let why = match (too_late, dead) {
+            (None, _) => "it is not known whether all events came in time".to_owned(),
+            (_, 0) => format!("{} of the rows were rejected", grouped(rejected)),
+            _ => format!(
+                "{} of the events are dead letters; see `cortado events dead`",
+                grouped(dead)
+            ),
+        };
+        Err(Error::Ended(format!(
+            "{why}. The valid events count; --max-rejects allows some losses"
+        )))
+    }
 }
 
 /// Says what became of the events. `late` has the reason if the late ones are not known.
@@ -243,4 +265,28 @@ async fn report(
         text.extend((known > 0).then(|| format!(", {} batches were there before", grouped(known))));
         text
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_losses_that_are_known_to_be_within_the_limit_pass() {
+        for (invalid, too_late, rejected, passing) in [
+            (0, Some(0), 0, &["0", "2", "1%", "100%"][..]),
+            (1, Some(0), 0, &["2", "1%", "100%"]),
+            (1, Some(1), 0, &["2", "100%"]),
+            (1, Some(1), 1, &["100%"]),
+            (0, None, 0, &["100%"]),
+            (500, Some(0), 0, &["100%"]),
+        ] {
+            let losses = Losses { events: 100, invalid, too_late, rejected };
+            let passes = |limit: &&str| losses.check(limit.parse().unwrap()).is_ok();
+            assert_eq!(
+                Vec::from_iter(["0", "2", "1%", "100%"].into_iter().filter(passes)),
+                passing
+            );
+        }
+    }
 }

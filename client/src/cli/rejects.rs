@@ -16,6 +16,16 @@ pub(super) enum MaxRejects {
     Percent(f64),
 }
 
+impl MaxRejects {
+    /// Whether so many of these rows may be rejected.
+    pub(super) fn allows(self, rejected: u64, rows: u64) -> bool {
+        match self {
+            Self::Rows(most) => rejected <= most,
+            Self::Percent(percent) => rejected as f64 * 100.0 <= percent * rows as f64,
+        }
+    }
+}
+
 impl FromStr for MaxRejects {
     type Err = Error;
 
@@ -79,11 +89,9 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
         )))
     };
     match limit {
-        Some(MaxRejects::Rows(most)) if rejected > most => too_many(&most.to_string()),
-        Some(MaxRejects::Percent(most)) if rejected as f64 * 100.0 > rows as f64 * most => {
-            too_many(&format!("{most}%"))
-        }
-        Some(_) => Ok(()),
+        Some(limit) if limit.allows(rejected, rows) => Ok(()),
+        Some(MaxRejects::Rows(most)) => too_many(&most.to_string()),
+        Some(MaxRejects::Percent(most)) => too_many(&format!("{most}%")),
         None => {
             let lost = |table: &&cortado_engine::TableReceipt| {
                 table.rows_in > 0 && table.rows_accepted == 0

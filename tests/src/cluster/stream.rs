@@ -79,7 +79,10 @@ impl Cluster {
         std::fs::write(&path, lines.join("\n")).expect("a file can be written");
         let from = path_text(&path);
         let publish = ["events", "publish", "--publisher", name, "--from", &from, "--json"];
-        self.cortado(&publish).run().ok().json()
+        let sent = self.cortado(&publish).run();
+        let said = sent.json();
+        sent.exits(i32::from(said["dead_count"] != 0), &[]);
+        said
     }
 
     /// Makes the profile of another client.

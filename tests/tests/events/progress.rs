@@ -120,7 +120,7 @@ fn windows_close_and_are_retired_under_invalid_events_while_a_node_is_dead() {
     });
     assert!(retired > time_text(START_MS + 40_000), "{retired}");
     drop(input);
-    noise.wait().ok();
+    noise.wait().exits(1, &["dead letters"]);
 }
 
 fn a_line_from_the_far_future_retires_no_window(cluster: Cluster) {
@@ -131,7 +131,7 @@ fn a_line_from_the_far_future_retires_no_window(cluster: Cluster) {
     wait_for("the dead letter", 30, || cluster.rows("deadletter.validation").pop());
     (2..1_002).for_each(|n| writeln!(input, "{}", line(n)).unwrap());
     drop(input);
-    publisher.wait().ok();
+    publisher.wait().exits(1, &["1 of the events"]);
     let events = stop(&cluster);
     assert_eq!((&events["counted"], &events["retired"]), (&json!(1_001), &json!(0)));
 }

@@ -23,7 +23,7 @@ fn the_status_names_the_publisher_that_holds_windows_back_and_how_fast_events_co
         status["published"].as_u64().filter(|published| *published > 0)
     });
     // A publisher whose only event is old.
-    let still = ["events", "publish", "--publisher", "still", "--from", "-"];
+    let still = ["events", "publish", "--publisher", "still", "--from", "-", "--max-rejects", "1"];
     let (still, mut pipe) = cluster.cortado(&still).piped();
     writeln!(pipe, "{}", case_line(1, 0, "norte")).expect("it reads");
     let status = wait_for("windows to wait for it", 30, || {
@@ -96,7 +96,7 @@ fn the_built_in_stream_takes_other_windows_and_regions() {
     assert_eq!(publish("a", "north,south").run().ok().json()["dead"], 0);
     // A stream that runs takes more regions, and keeps its windows.
     let _ = start("5s", "west").run().exits(2, &["runs with another plan"]);
-    assert_eq!(publish("b", "west").run().ok().json()["dead"], 500);
+    assert_eq!(publish("b", "west").run().exits(1, &["500 of the events"]).json()["dead"], 500);
     assert_eq!(start("1s", "west").run().ok().json()["new"], false);
     assert_eq!(publish("c", "west").run().ok().json()["dead"], 0);
     cluster.cortado(&["events", "stop"]).run().ok();

@@ -174,7 +174,7 @@ impl Tour<'_> {
                      CREATE MATERIALIZED VIEW calls AS SELECT subject, count(*) AS n FROM usage GROUP BY ALL";
         self.probed.json("sql", &[meter]);
         let events = path_text(&releases_folder().join("inputs/sql/usage.ndjson"));
-        self.probed.json("events publish --stream usage --from", &[&events]);
+        self.probed.json("events publish --stream usage --max-rejects 2 --from", &[&events]);
         self.see("events upgrade --stream usage", &[]);
         self.see("init token --role publisher --stream usage", &["gateway"]);
         let stopped = self.see("events stop --wait --stream usage", &[]);

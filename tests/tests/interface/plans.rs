@@ -72,7 +72,7 @@ fn stream(probed: &Probed<'_>, name: &str, plan: &Path, events: &Path) -> Lines 
     }
     let started = start.run().ok().json();
     probed.json(
-        "events publish --publisher recorded --backfill --stream",
+        "events publish --publisher recorded --backfill --max-rejects 100% --stream",
         &[name, "--from", &events],
     );
     probed.json("events stop --stream", &[name]);

@@ -30,8 +30,9 @@ pub(super) fn stream(probed: &Probed<'_>, webhook: &Webhook) -> [Value; 2] {
     let burst = (40..100).map(|n| case_line(n, 200_000, "norte"));
     let odd = [case_line(99, 200_000, "norte"), case_line(100, 200_000, "nowhere")];
     fs::write(&events_file, steady.chain(burst).chain(odd).collect::<Vec<_>>().join("\n")).unwrap();
-    let published =
-        probed.json("events publish --publisher first --from", &[&events_file]).remove(0);
+    let published = probed
+        .json("events publish --publisher first --max-rejects 1 --from", &[&events_file])
+        .remove(0);
     wait_for("the last window and its alert", 30, || {
         let status = probed.json("events status", &[]).remove(0);
         let metrics = probed.json("events metrics", &[]).remove(0);

@@ -39,7 +39,11 @@ fn run_script(lines: &mut Lines, script: &Path, client: impl Fn() -> Cortado) {
         let words: Vec<_> = statement.split_whitespace().collect();
         if let ["PUBLISH", stream, file] = words[..] {
             let file = format!("{data}/{file}");
-            client().args(&["events", "publish", "--stream", stream, "--from", &file]).run().ok();
+            client()
+                .args(&["events", "publish", "--stream", stream, "--from", &file])
+                .args(&["--max-rejects", "100%"])
+                .run()
+                .ok();
             continue;
         }
         let may_gain_columns = matches!(words[0], "SHOW" | "DESCRIBE");

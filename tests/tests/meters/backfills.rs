@@ -66,11 +66,16 @@ fn the_publisher_and_the_queries_of_their_windows_tell_of_late_events() {
         prompt(4, "11-20T10:00", "acme", "many"),
         prompt(5, "11-20T10:00", "acme", 4),
     ];
-    let said =
-        meter.publish(&events, &["--backfill", "--json"]).exits(0, &["came too late"]).json();
+    let said = meter
+        .publish(&events, &["--backfill", "--json", "--max-rejects", "2"])
+        .exits(0, &["came too late"])
+        .json();
     let counts = ["events", "accepted", "dead_count", "dead", "too_late"].map(|field| &said[field]);
     assert_eq!(counts, [3, 1, 2, 1, 1]);
-    let said = meter.publish(&events, &["--publisher", said["publisher"].as_str().unwrap()]);
+    let said = meter.publish(
+        &events,
+        &["--publisher", said["publisher"].as_str().unwrap(), "--max-rejects", "100%"],
+    );
     assert!(said.stdout.contains("2 of them dead letters (1 too late)"), "{}", said.stdout);
     said.exits(0, &["/data/tokens"]);
 

@@ -48,7 +48,7 @@ fn create(meter: &Meter, name: &str) {
 
 fn publish(meter: &Meter, stream: &str, file: &str) -> Cortado {
     let file = path_text(&meter.cluster.path(file));
-    meter.cluster.cortado(&["events", "publish", "--stream", stream, "--from", &file, "--strict"])
+    meter.cluster.cortado(&["events", "publish", "--stream", stream, "--from", &file])
 }
 
 fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
@@ -128,7 +128,7 @@ fn a_published_table_keeps_what_fits_no_column(cluster: Cluster) {
     let meter = Meter::on(cluster, &[stream]);
     meter.write("a.csv", "ID;Time;n;zip\nx;2025-03-02 10:00;1;0.10\ny;2025-03-01 10:00;many;7\n");
     let told =
-        ["only the JSON of its events keeps them: zip", "dead letter", "--strict: 1 of the events"];
+        ["only the JSON of its events keeps them: zip", "dead letter", "1 of the events are dead"];
     publish(&meter, "usage", "a.csv").run().exits(1, &told);
     assert_eq!(
         meter.csv("ALTER STREAM usage ADD COLUMN zip text; SELECT id, n, zip FROM usage"),

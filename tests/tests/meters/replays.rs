@@ -58,7 +58,7 @@ fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival(cluster: 
     for stream in [with_ids.replace("PRIMARY KEY (source, id)", "note text"), with_ids] {
         meter.csv(&format!("DROP STREAM IF EXISTS usage; {stream}"));
         for id in [1, 2] {
-            meter.publish(&[prompt(id, "05-05T08:00", "acme", 4.5)], &[]);
+            meter.publish(&[prompt(id, "05-05T08:00", "acme", 4.5)], &["--max-rejects", "1"]);
         }
         let arrival = letters(&meter, 2)[0]["sent_at"].take();
         meter.csv(WIDEN);

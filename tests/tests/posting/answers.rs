@@ -96,7 +96,11 @@ fn a_dead_letter_of_the_future_moves_no_watermark(cluster: Cluster) {
     let future = event("future", "acme").replace("2026", "2062");
     let stream = bench.start("imported", &keys);
     let lines = format!("{future}\n{}", events(2_500, "acme").join("\n"));
-    stream.publish(lines).args(&["--backfill"]).run().ok();
+    stream
+        .publish(lines)
+        .args(&["--backfill"])
+        .run()
+        .exits(1, &["1 of the events are dead letters"]);
     assert_eq!(stream.end(), [2_500, 0, 1]);
 
     let stream = bench.start("posted", &keys);

@@ -16,12 +16,12 @@ const LETTERS: &str = "deadletter.validation";
 
 pub(super) fn an_interrupted_publisher_goes_on(cluster: &Released) {
     cluster.start_all();
-    let strict = publish(cluster).args(&["--strict"]).run();
-    let sent = strict.json();
+    let run = publish(cluster).run();
+    let sent = run.json();
     // It also counts the dead letters of the interrupted run.
     let dead = ask(cluster, WHOLE, &["status"])["publishers"][0]["dead"].as_u64().unwrap();
     assert!(dead > sent["dead"].as_u64().unwrap(), "{sent}");
-    strict.exits(1, &[&format!("--strict: {dead} of the events")]);
+    run.exits(1, &[&format!("{dead} of the events are dead")]);
     assert!(sent["batches_known"].as_u64().unwrap() >= 2, "{sent}");
     also_after_a_restart(cluster, || assert_whole(cluster));
 }

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use cortado_protocol::stream::{Cursor, Place};
 
 use crate::Error;
+use crate::cli::rejects::MaxRejects;
 
 /// `cortado events …`
 #[derive(Debug, Subcommand)]
@@ -316,7 +317,10 @@ pub(crate) struct PublishArguments {
     /// For CSV and workbooks: types of the file's columns, instead of guessed ones: day=date(%d/%m/%Y)
     #[arg(long, value_name = "COLUMN=TYPE,…", requires = "from")]
     pub(in crate::cli) types: Vec<super::Types>,
-    /// Exit with code 1 if an event becomes a dead letter, or a row is rejected
+    /// Fail (exit code 1) if more events become dead letters, or rows are rejected: a number, or a share such as 0.5%
+    #[arg(long, value_name = "N|N%", default_value = "0")]
+    pub(in crate::cli) max_rejects: MaxRejects,
+    /// Also count the synthetic events of --invalid as rejected
     #[arg(long)]
     pub(crate) strict: bool,
     /// Print the synthetic events, and send nothing
