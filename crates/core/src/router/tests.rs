@@ -477,11 +477,13 @@ fn messages_of_a_peer_are_accepted_only_once_it_is_a_member() {
 
 #[test]
 fn a_node_that_has_just_started_says_nothing_of_jobs_before_it_sees_the_others() {
-    let mut bench = Bench::new(1);
+    let mut bench = Bench::alone(2);
     let spec = spec(&mut bench.core);
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
-    bench.sync();
     // Its log knows the job; how that went on while the node was away, it does not.
+    let bytes = job_log_entry(spec.job, &JobEntry::Spec(spec.clone())).encode();
+    let record = RecordRef { segment: 1, offset: 0, len: bytes.len() as u32 };
+    bench.core.restore(record, 0, &bytes).unwrap();
+    bench.core.end_recovery();
     bench.sees(&["a"]);
     let status = ClientRequest::Status { job: spec.job, wait_ms: 0 };
     bench.input(request_of(2, status.clone()));
