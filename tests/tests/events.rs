@@ -354,7 +354,8 @@ fn late_events_of_a_file_make_a_revision_and_bad_lines_cost_themselves() {
 
     // A name that has ended gets the next generation; other options under an open name are refused.
     let other = ["events", "publish", "--publisher", "a", "--from", &second];
-    let copies = cluster.cortado(&other).args(&["--json"]).run().ok().json();
+    let copies =
+        cluster.cortado(&other).args(&["--json"]).run().exits(1, &["1 of the events"]).json();
     assert_eq!(copies["events"], 202);
     let prefix_beyond = |least: u64| {
         wait_for("a batch of c", 20, || {
