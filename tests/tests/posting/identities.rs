@@ -137,7 +137,7 @@ fn events_without_own_ids_wait_for_their_repaired_request(cluster: Cluster) {
         let stream = bench.start(name, &format!("id = {id}\ntime = 'time'"));
         let body = |time: &str| {
             let mut events = [AT, time, AT].map(|time| json!({ "time": time, "subject": "acme" }));
-            for (id, event) in events.iter_mut().enumerate().filter(|_| own) {
+            for (id, event) in events.iter_mut().enumerate().filter(|(id, _)| own && *id != 1) {
                 event["id"] = id.into();
             }
             format!("\n{}", ndjson(events))

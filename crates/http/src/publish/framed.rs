@@ -62,8 +62,8 @@ pub(super) struct Framed {
     pub(super) batches: Vec<Events>,
     /// For each event the line of the request on which it begins, from 1.
     pub(super) lines: Vec<u64>,
-    /// Whether an event has got its id from the request's key.
-    pub(super) has_made_ids: bool,
+    /// The places of the events that have got their ids from the request's key, from 0.
+    pub(super) made_ids: Vec<usize>,
 }
 
 impl Framed {

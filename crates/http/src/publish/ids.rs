@@ -40,7 +40,7 @@ impl Key {
         let mut content = Context::new(&SHA256);
         framed.batches.iter().for_each(|events| content.update(events.payload()));
         let content = data_encoding::HEXLOWER.encode(content.finish().as_ref());
-        let Framed { batches: before, lines, mut has_made_ids } = framed;
+        let Framed { batches: before, lines, mut made_ids } = framed;
         let (mut batches, mut numbers) = (Vec::new(), lines.iter().enumerate());
         for events in before {
             for (line, (number, &at)) in events.lines().zip(&mut numbers) {
@@ -50,12 +50,12 @@ impl Key {
                     _ => self.id(&format!("{content}.{number}")),
                 };
                 let text = line.claimed.and_then(|_| with_id(plan, rules, line.text, id));
-                has_made_ids |= text.is_some();
+                made_ids.extend(text.is_some().then_some(number));
                 let text = text.as_deref().unwrap_or(line.text);
                 Events::push_to(&mut batches, Line { text, ..line });
             }
         }
-        Framed { batches, lines, has_made_ids }
+        Framed { batches, lines, made_ids }
     }
 
     /// An id from the key, and from what tells an event from the others.

@@ -116,7 +116,7 @@ impl Receipt {
             0 => "",
             _ if self.accepted > 0 => "; the other events count",
             _ => {
-                "; the other events have no ids of their own, so they were not stored: post them again"
+                "; the other events have no ids of their own, so this attempt has not stored them: post them again, unless an earlier attempt may have"
             }
         };
         let error = Some(format!("{first}; the dead letters keep that{others}"));

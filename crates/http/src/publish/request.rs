@@ -207,18 +207,28 @@ impl Request<'_> {
         large: &mut Option<Place>,
     ) -> Result<Response, Refused> {
         let (framed, translation) = self.frame(route, body, large).await?;
-        let (Framed { batches, lines, has_made_ids }, plan) = (framed, Arc::clone(&route.plan));
+        let (Framed { batches, lines, made_ids }, plan) = (framed, Arc::clone(&route.plan));
         // A repaired request would give its valid events other ids, or none, and they would count twice.
-        let is_all_or_none = self.order.is_strict || has_made_ids || plan.id_fields().is_empty();
+        let have_own_ids = |invalid: &[usize]| {
+            !plan.id_fields().is_empty()
+                && made_ids.iter().all(|at| invalid.binary_search(at).is_ok())
+        };
+        let mut is_all_or_none = self.order.is_strict || !have_own_ids(&[]);
         let (batches, is_tiny): (Arc<[Events]>, _) = (batches.into(), self.is_tiny(body.len()));
         let publishers = &self.site.publishers;
-        let posted = match &translation {
+        let mut posted = match &translation {
             Some(Translation { invalid, .. }) if !invalid.places.is_empty() => {
                 Posted::Invalid(invalid.clone())
             }
             _ if batches.is_empty() => Posted::Stored(Vec::new()),
             _ => publishers.post(route, Arc::clone(&batches), is_tiny, is_all_or_none).await?,
         };
+        if !self.order.is_strict
+            && matches!(&posted, Posted::Invalid(all) if have_own_ids(&all.places))
+        {
+            is_all_or_none = false;
+            posted = publishers.post(route, Arc::clone(&batches), is_tiny, false).await?;
+        }
         let stored = match (posted, &translation) {
             (Posted::Stored(stored), _) => stored,
             (Posted::Invalid(invalid), Some(own)) => {
