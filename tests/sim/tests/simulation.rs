@@ -628,7 +628,7 @@ fn commits_with_unknown_outcomes_count_wholly_or_not_at_all() {
 fn snapshots_and_restored_backups_have_what_was_committed_when_they_were_made() {
     let mut all = Changes::default();
     let scenario = |seed| Scenario { moments: 0.3, ..Scenario::with_metering(seed) };
-    for seed in 20..26 {
+    for seed in 20..27 {
         all += run(seed, scenario(seed)).changes;
     }
     assert!(all.snapshots > 5 && all.restores > 5 && all.repeated_restores > 0, "{all:?}");
