@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tests::cluster::{Cluster, Coffee, Cortado, Shape, job_id, path_text, short_windows, wait_for};
+use tests::cluster::{
+    Cluster, Coffee, Cortado, Shape, case_line, job_id, path_text, short_windows, wait_for,
+};
 use tests::hostile::{Victims, attack};
 
 fn small() -> Coffee {
@@ -34,7 +36,7 @@ fn each_request_takes_its_role() {
 
     let other = path_text(&cluster.path("other"));
     let events = path_text(&cluster.path("events.ndjson"));
-    std::fs::write(cluster.path("events.ndjson"), "{}\n").unwrap();
+    std::fs::write(cluster.path("events.ndjson"), case_line(1, 0, "norte")).unwrap();
     let (refused, fine) = (Some(2), Some(0));
     let commands: &[(&[&str], [Option<i32>; 3])] = &[
         (&["nodes"], [fine; 3]),

@@ -49,7 +49,7 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
         (has_begun && slowed.contains("disk is full") || !publisher.is_running()).then_some(())
     });
     cluster.chaos(&["heal"]);
-    let sent = publisher.wait().ok().json();
+    let sent = publisher.wait().exits(1, &["are dead letters"]).json();
     assert_eq!(sent["batches_known"], 2, "{sent}");
     also_after_a_restart(cluster, || assert_whole(cluster));
 }
@@ -58,12 +58,16 @@ pub(super) fn a_batch_that_is_sent_again_agrees_with_its_old_copy(cluster: &Rele
 pub(super) fn a_stream_gets_newer_rules_while_a_publisher_is_interrupted(cluster: &Released) {
     cluster.start_all();
     ask(cluster, STREAM, &["upgrade"]);
-    publish(cluster).run().ok();
+    publish(cluster).run().exits(1, &["are dead letters"]);
     assert_whole(cluster);
     // A new publisher sends the first line again. The new rules refuse it in the same words.
     let (file, again) = (cluster.path("inputs/imports.ndjson"), cluster.path("again.ndjson"));
     std::fs::write(&again, std::fs::read_to_string(file).unwrap().lines().next().unwrap()).unwrap();
-    ask(cluster, STREAM, &["publish", "--publisher", "again", "--from", &path_text(&again)]);
+    ask(
+        cluster,
+        STREAM,
+        &["publish", "--publisher", "again", "--from", &path_text(&again), "--max-rejects", "1"],
+    );
     let old = &old_rows(cluster, STREAM, LETTERS)[0];
     also_after_a_restart(cluster, || {
         let new = wait_for("the new dead letter", 30, || {

@@ -85,7 +85,7 @@ fn old_count(cluster: &Released, stream: &str, name: &str) -> u64 {
 /// The killed publisher of the stream `events` returns, sends these lines through its pipe, and ends.
 fn continue_live(cluster: &Released, lines: &[String]) {
     let publish = cluster.cortado(&["events", "publish", "--publisher", "live", "--from", "-"]);
-    let (publisher, mut pipe) = publish.piped();
+    let (publisher, mut pipe) = publish.args(&["--max-rejects", "1"]).piped();
     pipe.write_all(lines.join("\n").as_bytes()).unwrap();
     drop(pipe);
     publisher.wait().ok();
@@ -187,7 +187,11 @@ pub(super) fn retired_windows_stay_retired(cluster: &Released) {
     let file = cluster.path("brief.ndjson");
     let lines = [case_line(5_000, 0, "norte"), case_line(5_001, 100_000, "norte")];
     std::fs::write(&file, lines.join("\n")).unwrap();
-    ask(cluster, "brief", &["publish", "--publisher", "next", "--from", &path_text(&file)]);
+    ask(
+        cluster,
+        "brief",
+        &["publish", "--publisher", "next", "--from", &path_text(&file), "--max-rejects", "1"],
+    );
     let old = |name| old_count(cluster, "brief", name);
     let counts = json!({ "counted": old("counted") + 1, "retired": old("retired") + 1 });
     also_after_a_restart(cluster, || {
