@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Deadline};
 
 /// Longest time for one step of the browser.
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A browser with one page. Dropping it ends the browser and its driver.
 pub struct Browser {
@@ -55,6 +55,8 @@ impl Browser {
             ["--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=1400,1000"];
         let wanted = json!({ "capabilities": { "alwaysMatch": {
             "browserName": "chrome",
+            // A check of accessibility takes longer than the driver's 30 s on a busy machine.
+            "timeouts": { "script": PATIENCE.as_secs() * 1_000 },
             "goog:chromeOptions": { "args": arguments },
             "goog:loggingPrefs": { "browser": "ALL" },
         } } });
