@@ -18,9 +18,8 @@ use std::sync::Arc;
 use crate::error::StateError;
 use crate::format::{payload_crc, u32_at, u64_at};
 use crate::state::{STATE_BYTES, file_name, replace};
-use crate::storage::{Storage, len_of, read_full};
+use crate::storage::{SECTOR_BYTES, Storage, len_of, read_full};
 
-const SECTOR_BYTES: usize = 512;
 const HEAD_BYTES: usize = 16;
 const PIECE_BYTES: usize = SECTOR_BYTES - HEAD_BYTES;
 /// The halves share no page.

@@ -1,9 +1,9 @@
 //! Recovery: finds out what a log holds after a crash or damage.
 //!
 //! A bad place is *damage* if something proves that the record there was once synced: a later
-//! segment, a later record's synced mark, or the mark file. Damage is reported and stays as it is;
-//! reading goes on at the next valid record. Without such proof, in the last segment, it is a *torn
-//! tail*: it was never acknowledged, and is cut there (protocol-aware recovery: Alagappan et al.,
+//! segment, a later record's synced mark, or the mark file. So is a record that has no hole, which no crash
+//! explains. Damage is reported and stays as it is; reading goes on at the next valid record. Anything else,
+//! in the last segment, is a *torn tail*: it was never acknowledged, and is cut there (Alagappan et al.,
 //! "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). What is delivered is written
 //! and synced again before the log is used, because a readable tail may only be in the page cache.
 //!
@@ -274,7 +274,7 @@ impl Replay<'_, '_> {
         }
     }
 
-    /// The segment that was being written: only what is proven synced can be damaged.
+    /// The segment that was being written: a bad place may be a torn write.
     fn last(
         &mut self,
         scanner: &mut Scanner<'_>,
@@ -300,6 +300,9 @@ impl Replay<'_, '_> {
             let next = self.search(scanner, offset)?;
             if let Some(found) = next {
                 proven = proven.max(self.highest_mark(scanner, found)?);
+            }
+            if self.expected > proven && scanner.is_whole_but_bad(offset)? {
+                proven = self.expected;
             }
             self.mark = self.mark.max(proven);
             if self.expected > proven {

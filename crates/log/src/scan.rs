@@ -5,7 +5,7 @@ use std::io;
 use crate::format::{
     Address, RECORD_HEADER_BYTES, RECORD_MAGIC, RecordHeader, RecordRef, payload_crc, segment_name,
 };
-use crate::storage::{Storage, read_full};
+use crate::storage::{SECTOR_BYTES, Storage, read_full};
 
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -66,6 +66,23 @@ impl<'a> Scanner<'a> {
         let valid =
             read == self.payload.len() && payload_crc(&[&self.payload]) == header.payload_crc;
         Ok(valid.then_some(Found { offset, header, crc }))
+    }
+
+    /// Whether the record at this offset is not valid, although a crash has left no hole in it. Segments begin as zeros,
+    /// so a torn write leaves zeros at the end of a record, or in all that it has of a sector.
+    pub(crate) fn is_whole_but_bad(&mut self, offset: u32) -> io::Result<bool> {
+        let mut bytes = vec![0; RECORD_HEADER_BYTES];
+        read_full(self.storage, &self.name, offset.into(), &mut bytes)?;
+        let place = Address { log_id: self.log_id, segment: self.segment, offset };
+        if let Some((header, _)) = RecordHeader::decode(&bytes, place) {
+            bytes.resize(RECORD_HEADER_BYTES + header.len as usize, 0);
+            read_full(self.storage, &self.name, offset.into(), &mut bytes)?;
+        }
+        let (first, rest) =
+            bytes.split_at(bytes.len().min(SECTOR_BYTES - offset as usize % SECTOR_BYTES));
+        let mut pieces = rest.chunks(SECTOR_BYTES).chain([first, &bytes[bytes.len() - 1..]]);
+        let has_hole = pieces.any(|piece| piece.iter().all(|byte| *byte == 0));
+        Ok(!has_hole && self.record_at(offset)?.is_none())
     }
 
     /// The head of the record that was found last.

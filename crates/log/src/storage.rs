@@ -2,6 +2,9 @@
 
 use std::io;
 
+/// The least that a disk writes as a whole.
+pub(crate) const SECTOR_BYTES: usize = 512;
+
 /// One directory of files. All methods take `&self`: readers on other threads share the storage
 /// with the writer.
 ///

@@ -227,13 +227,18 @@ fn later_records_prove_what_was_synced_when_the_mark_is_old() {
     let (_, recovery, delivered) = open(&proven);
     assert_eq!(delivered, vec![(1, payload(1)), (3, payload(3))]);
     assert_eq!((recovery.report.damage.len(), recovery.report.torn_bytes), (1, 0));
-    // Nothing proves that the third one was synced: it looks like a torn tail.
-    let torn = copy(&storage);
-    flip(&torn, &refs[2]);
-    let (_, recovery, delivered) = open(&torn);
+    // Nothing proves that the third one was synced, but no crash flips a bit.
+    let flipped = copy(&storage);
+    flip(&flipped, &refs[2]);
+    let (_, recovery, delivered) = open(&flipped);
     assert_eq!(delivered, prefix(2));
-    assert!(recovery.report.damage.is_empty());
-    assert_eq!(recovery.report.torn_bytes, 64 + u64::from(refs[2].len));
+    assert_eq!((recovery.report.damage.len(), recovery.report.torn_bytes), (1, 0));
+    let torn = copy(&storage);
+    let (name, bytes) = crate::file_range(refs[2]);
+    torn.write_at(&name, bytes.end - 1, &[0]).unwrap();
+    let (_, recovery, delivered) = open(&torn);
+    assert_eq!((delivered, recovery.report.damage), (prefix(2), Vec::new()));
+    assert!(recovery.report.torn_bytes > 64);
 }
 
 #[test]
