@@ -9,6 +9,8 @@ use super::remapping::{RISE_AT, due_copies};
 use crate::facts::Facts;
 
 pub(crate) fn of(facts: &Facts) -> Tolerance {
+    // A voter that has lost its disk answers, but does not vote.
+    let can_commit = !facts.catalog.is_in_force() || facts.catalog.leader(facts.now).is_some();
     let survives = |zone| margin(facts, |node| facts.zones.get(&node) != Some(zone)).is_some();
     let zones = BTreeSet::from_iter(facts.zones.values());
     let copies = facts.proved_copies();
@@ -24,8 +26,8 @@ pub(crate) fn of(facts: &Facts) -> Tolerance {
         lacks_room: !full.is_empty() && spare_owners(facts, &facts.members.live).is_none(),
         full,
         may_have_lost: facts.possible_loss().is_some(),
-        losses: margin(facts, |_| true).unwrap_or_default() as u16,
-        survives_zone: !zones.is_empty() && zones.into_iter().all(survives),
+        losses: margin(facts, |_| true).filter(|_| can_commit).unwrap_or_default() as u16,
+        survives_zone: can_commit && !zones.is_empty() && zones.into_iter().all(survives),
         map: facts.map.clone(),
         away: facts.roster.all().filter(|node| !facts.members.is_reachable(*node)).collect(),
         zones: facts
@@ -43,10 +45,6 @@ fn margin(facts: &Facts, left: impl Fn(NodeId) -> bool) -> Option<usize> {
     let owners = Vec::from_iter(facts.members.live.iter().copied().filter(|node| left(*node)));
     let (reads, writes) = (facts.spare_domains(&facts.map, works), spare_owners(facts, &owners));
     let majority = working.len().checked_sub(facts.expected_members() / 2 + 1);
-    // A voter that has lost its disk answers, but does not vote.
-    if facts.catalog.is_in_force() && facts.catalog.leader(facts.now).is_none() {
-        return None;
-    }
     facts.catalog.spare_voters(&working).into_iter().chain([reads, writes, majority]).min()?
 }
 

@@ -206,13 +206,16 @@ impl Facts {
     /// Whether this node has just started and does not see enough members yet: its log may be long out
     /// of date. If they don't come, the node goes on without them.
     pub(crate) fn is_joining(&self) -> bool {
-        let is_young = self.began.is_none_or(|began| self.now < began + JOIN);
-        is_young && !self.has_joined && self.misses_too_many()
+        self.may_be_joining() && self.misses_too_many()
+    }
+
+    fn may_be_joining(&self) -> bool {
+        !self.has_joined && self.began.is_none_or(|began| self.now < began + JOIN)
     }
 
     /// Ends the joining for good if enough members are there. If they die soon after, this node is like any other that is left.
     pub(crate) fn note_joined(&mut self) {
-        self.has_joined = self.has_joined || self.present() > 1 && !self.misses_too_many();
+        self.has_joined |= self.may_be_joining() && self.present() > 1 && !self.misses_too_many();
     }
 
     /// Whether as many members live as an acknowledgement needs, and this node may count them.
