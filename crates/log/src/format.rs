@@ -113,6 +113,11 @@ impl RecordHeader {
         (bytes, crc)
     }
 
+    /// Whether the bytes of a header that is not valid still have the magic, or this sequence number.
+    pub(crate) fn resembles(bytes: &[u8], sequence: u64) -> bool {
+        bytes.starts_with(&RECORD_MAGIC) || u64_at(bytes, 16) == sequence
+    }
+
     /// The header and its checksum, if the bytes are a record's header at this very place.
     pub(crate) fn decode(bytes: &[u8], place: Address) -> Option<(Self, u32)> {
         let bytes = bytes.get(..RECORD_HEADER_BYTES)?;

@@ -301,7 +301,7 @@ impl Replay<'_, '_> {
             if let Some(found) = next {
                 proven = proven.max(self.highest_mark(scanner, found)?);
             }
-            if self.expected > proven && scanner.is_whole_but_bad(offset)? {
+            if self.expected > proven && scanner.is_whole_but_bad(offset, self.expected)? {
                 proven = self.expected;
             }
             self.mark = self.mark.max(proven);

@@ -68,15 +68,18 @@ impl<'a> Scanner<'a> {
         Ok(valid.then_some(Found { offset, header, crc }))
     }
 
-    /// Whether the record at this offset is not valid, although a crash has left no hole in it. Segments begin as zeros,
+    /// Whether the record with this offset and number is not valid, although a crash has left no hole in it. Segments begin as zeros,
     /// so a torn write leaves zeros at the end of a record, or in all that it has of a sector.
-    pub(crate) fn is_whole_but_bad(&mut self, offset: u32) -> io::Result<bool> {
+    pub(crate) fn is_whole_but_bad(&mut self, offset: u32, sequence: u64) -> io::Result<bool> {
         let mut bytes = vec![0; RECORD_HEADER_BYTES];
         read_full(self.storage, &self.name, offset.into(), &mut bytes)?;
         let place = Address { log_id: self.log_id, segment: self.segment, offset };
         if let Some((header, _)) = RecordHeader::decode(&bytes, place) {
             bytes.resize(RECORD_HEADER_BYTES + header.len as usize, 0);
             read_full(self.storage, &self.name, offset.into(), &mut bytes)?;
+        } else if !RecordHeader::resembles(&bytes, sequence) {
+            // It may be a footer.
+            return Ok(false);
         }
         let (first, rest) =
             bytes.split_at(bytes.len().min(SECTOR_BYTES - offset as usize % SECTOR_BYTES));
