@@ -76,6 +76,9 @@ pub struct Framer {
     scanner: Scanner,
     state: State,
     overflow: Option<u64>,
+    /// Whether the text has more than blanks, and whether it has more than empty arrays and their wrappers.
+    has_text: bool,
+    has_content: bool,
 }
 
 /// An array of events.
@@ -128,12 +131,15 @@ impl Framer {
             scanner: Scanner::default(),
             state: GAP,
             overflow: None,
+            has_text: false,
+            has_content: false,
         }
     }
 
     /// Takes the next piece of UTF-8 text. `out` receives each line that is complete, with the number of the
     /// input's line on which it begins, from 1.
     pub fn push(&mut self, text: &[u8], out: &mut Out<'_>) {
+        self.has_text = self.has_text || !text.trim_ascii().is_empty();
         self.line_ends.append(text, &mut self.pending);
         self.run(false, out);
     }
@@ -142,7 +148,12 @@ impl Framer {
     pub fn finish(&mut self, out: &mut Out<'_>) {
         self.line_ends.finish(&mut self.pending);
         self.run(true, out);
-        self.leave_array(out);
+    }
+
+    /// Whether the text has only empty arrays, as a sender posts that flushes on a timer. It may have given a line `[]`.
+    #[must_use]
+    pub fn is_empty_batch(&self) -> bool {
+        self.has_text && !self.has_content
     }
 
     /// The first line on which broken text began that may hold further events, and that was too long for one dead
@@ -154,13 +165,21 @@ impl Framer {
 
     fn run(&mut self, is_all: bool, out: &mut Out<'_>) {
         let mut pending = std::mem::take(&mut self.pending);
-        let mut start = 0;
+        let (mut start, mut has_content) = (0, self.has_content);
+        let out: &mut Out<'_> = &mut |number, line| {
+            let solid = line.text.iter().filter(|byte| !byte.is_ascii_whitespace());
+            has_content = has_content || !line.is_blank() && solid.ne(b"[]");
+            out(number, line);
+        };
         while let Some(consumed) = self.step(Input { text: &pending[start..], is_all }, out) {
             start += consumed;
             self.offset += consumed as u64;
         }
+        if is_all {
+            self.leave_array(out);
+        }
         pending.drain(..start);
-        self.pending = pending;
+        (self.pending, self.has_content) = (pending, has_content);
     }
 
     /// Makes one step; returns the number of consumed bytes, or `None` if the step needs more text.
