@@ -136,6 +136,10 @@ fn check(
     }
     if headers.contains_key(AUTHORIZATION) {
         let (caller, token) = holder(site, request)?;
+        // A path that does not exist needs no right.
+        if request.extensions().get::<axum::extract::MatchedPath>().is_none() {
+            return Ok((caller, token));
+        }
         // A publisher has none of the rights of other roles. The handler of events checks its streams.
         if !posts_events(request) {
             caller.may(Right::Any)?;

@@ -4,7 +4,7 @@ use cortado_sdk::publisher::{Events, Stored};
 use cortado_stream::{Kind, StreamPlan, TOO_LATE, dead_letters};
 
 /// Most invalid events that a refusal lists.
-const LISTED: usize = 100;
+pub(crate) const LISTED: usize = 100;
 
 /// Why an event does not count.
 #[derive(Clone, Debug, PartialEq, Eq)]

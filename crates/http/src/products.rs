@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use crate::answer::{Refused, refusal};
-use crate::invalid::{Flaw, Invalid};
+use crate::invalid::Flaw;
 
 /// A product, or one of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,18 +51,22 @@ impl Product {
         }
     }
 
-    /// The refusal of a request with invalid events, in its form.
-    pub(crate) fn refuse_events(self, invalid: &Invalid) -> Response {
+    /// The refusal of a request with invalid events, in its form. Each flaw has the place of its event.
+    pub(crate) fn refuse_events(
+        self,
+        message: String,
+        flaws: impl Iterator<Item = (usize, Flaw)>,
+    ) -> Response {
         match self {
-            Self::OpenMeter => ProblemDetails::answer(StatusCode::BAD_REQUEST, invalid.message()),
+            Self::OpenMeter => ProblemDetails::answer(StatusCode::BAD_REQUEST, message),
             Self::Lago | Self::LagoBatch => {
-                LagoProblem::of_events(invalid, self == Self::LagoBatch)
+                LagoProblem::of_events(message, flaws, self == Self::LagoBatch)
             }
             Self::StripeV1 | Self::StripeV2 => {
-                let mut keys = invalid.listed.iter().take(1).flat_map(|(_, flaw)| flaw.keys());
+                let mut keys = flaws.take(1).flat_map(|(_, flaw)| Vec::from_iter(flaw.keys()));
                 let param =
                     keys.next().map(|first| keys.fold(first, |all, key| format!("{all}[{key}]")));
-                StripeProblem::answer(StatusCode::BAD_REQUEST, invalid.message(), param)
+                StripeProblem::answer(StatusCode::BAD_REQUEST, message, param)
             }
         }
     }
@@ -131,18 +135,22 @@ pub(crate) struct LagoProblem {
 }
 
 impl LagoProblem {
-    fn of_events(invalid: &Invalid, is_batch: bool) -> Response {
+    fn of_events(
+        error: String,
+        flaws: impl Iterator<Item = (usize, Flaw)>,
+        is_batch: bool,
+    ) -> Response {
         let by_field = |flaw: &Flaw| {
             let field = flaw.keys().next().unwrap_or_else(|| "event".to_owned());
             Map::from_iter([(field, Value::from([flaw.reason.as_str()]))])
         };
-        let all = invalid.listed.iter().map(|(at, flaw)| (at.to_string(), by_field(flaw)));
+        let all = flaws.map(|(at, flaw)| (at.to_string(), by_field(&flaw)));
         let details = match is_batch {
             true => all.map(|(at, reasons)| (at, reasons.into())).collect(),
             false => all.flat_map(|(_, reasons)| reasons).collect(),
         };
         let status = StatusCode::UNPROCESSABLE_ENTITY;
-        let (error, code) = (invalid.message(), Some("validation_errors"));
+        let code = Some("validation_errors");
         refusal(
             status,
             &Self { status: status.as_u16(), error, code, error_details: Some(details) },

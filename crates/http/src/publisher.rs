@@ -14,7 +14,7 @@ use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Requests as _;
 use cortado_sdk::ambient::Reading;
-use cortado_sdk::publisher::{Events, Live, Outcome, Port, Stored, refused_batch};
+use cortado_sdk::publisher::{Events, Line, Live, Outcome, Port, Stored, refused_batch};
 use cortado_session::inside::Inside;
 use cortado_session::lock;
 use cortado_stream::StreamPlan;
@@ -36,20 +36,69 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_
 const FEW_BYTES: usize = 8 << 10;
 
 /// The events of one request.
-pub(crate) struct Post {
+#[derive(Default)]
+pub(crate) struct Offer {
     /// Their batches. A post without any only opens the publisher.
     pub(crate) batches: Arc<[Events]>,
     /// Whether none of them may be stored if one would be a dead letter.
     pub(crate) is_strict: bool,
+    /// The places of those that have no id of their own. A repaired request would give them other ids, so that they
+    /// would count twice: if one of them is valid beside an invalid event, only the dead letters are stored.
+    pub(crate) without_ids: Vec<usize>,
+}
+
+/// An offer whose request waits.
+pub(crate) struct Post {
+    pub(crate) offer: Offer,
     pub(crate) answer: oneshot::Sender<Result<Posted, Refused>>,
 }
 
 /// What became of a [`Post`].
 pub(crate) enum Posted {
     /// The outcome of each batch. Its place is that of the request's first line in it.
-    Stored(Vec<Stored>),
+    Stored(Chosen, Vec<Stored>),
     /// The post is strict, and nothing of it was stored.
     Invalid(Invalid),
+}
+
+/// What is stored of a request.
+#[derive(Default)]
+pub(crate) struct Chosen {
+    pub(crate) batches: Arc<[Events]>,
+    /// The places of these events in the request, unless they are all.
+    pub(crate) places: Option<Vec<usize>>,
+    /// The number of dead letters that a check has foreseen, if there was one.
+    pub(crate) foreseen: Option<usize>,
+}
+
+impl Offer {
+    fn needs_check(&self) -> bool {
+        self.is_strict || !self.without_ids.is_empty()
+    }
+
+    /// What to store, given the outcome of its check. Fails if it is strict and has invalid events.
+    fn choose(&self, invalid: Option<Invalid>) -> Result<Chosen, Invalid> {
+        let foreseen = invalid.as_ref().map(|invalid| invalid.places.len());
+        let all = Chosen { batches: Arc::clone(&self.batches), places: None, foreseen };
+        let Some(invalid) = invalid.filter(|invalid| !invalid.places.is_empty()) else {
+            return Ok(all);
+        };
+        let is_dead = |at: &usize| invalid.places.binary_search(at).is_ok();
+        if self.is_strict {
+            return Err(invalid);
+        } else if self.without_ids.iter().all(is_dead) {
+            return Ok(all);
+        }
+        let lines = self.batches.iter().flat_map(Events::lines).enumerate();
+        let dead = batches_of(lines.filter(|(at, _)| is_dead(at)).map(|(_, line)| line));
+        Ok(Chosen { batches: dead.into(), places: Some(invalid.places), foreseen })
+    }
+}
+
+fn batches_of<'l>(lines: impl Iterator<Item = Line<'l>>) -> Vec<Events> {
+    let mut batches = Vec::new();
+    lines.for_each(|line| Events::push_to(&mut batches, line));
+    batches
 }
 
 /// The port to a stream through this node.
@@ -128,13 +177,13 @@ impl Publisher {
         let mut next = posts.recv().await;
         while let Some(first) = next.take() {
             lock(&self.state).busy_since = Some(Instant::now());
-            if first.batches.is_empty() {
+            if first.offer.batches.is_empty() {
                 // Requests go on with their own publishers.
                 let _ = self.live.open().await;
-            } else if let [events] = &first.batches[..] {
+            } else if let [events] = &first.offer.batches[..] {
                 let (mut events, mut sharing) = (events.clone(), vec![first]);
                 while let Ok(post) = posts.try_recv() {
-                    if !matches!(&post.batches[..], [more] if events.try_append(more)) {
+                    if !matches!(&post.offer.batches[..], [more] if events.try_append(more)) {
                         next = Some(post);
                         break;
                     }
@@ -142,7 +191,7 @@ impl Publisher {
                 }
                 self.serve(sharing, &[events]).await;
             } else {
-                let batches = Arc::clone(&first.batches);
+                let batches = Arc::clone(&first.offer.batches);
                 self.serve(vec![first], &batches).await;
             }
             *lock(&self.state) = State { rules: self.live.rules(), busy_since: None };
@@ -152,31 +201,45 @@ impl Publisher {
         }
     }
 
-    /// Answers the posts whose events are in some batches: one post, or several that share one batch. Strict posts are
-    /// checked here, because only the publisher knows the schemas that its next batch will name.
+    /// Answers the posts whose events are in some batches: one post, or several that share one batch. They are checked
+    /// here, because only the publisher knows the schemas that its next batch will name.
     async fn serve(&mut self, posts: Vec<Post>, batches: &[Events]) {
-        if !posts.iter().any(|post| post.is_strict) {
-            return answer_all(posts, &self.publish(batches).await);
-        }
-        let terms = match self.preview(batches).await {
-            Ok(terms) => terms,
-            Err(refused) => return answer_all(posts, &Err(refused)),
+        let terms = match posts.iter().any(|post| post.offer.needs_check()) {
+            true => Some(self.preview(batches).await),
+            false => None,
         };
-        let (count, mut valid) = (posts.len(), Vec::new());
-        for post in posts {
-            match self.check(&post, &terms).await {
-                Ok(invalid) if invalid.places.is_empty() => valid.push(post),
-                // The client may have left.
-                refused => drop(post.answer.send(refused.map(Posted::Invalid))),
+        let (count, mut taken) = (posts.len(), Vec::new());
+        for Post { offer, answer } in posts {
+            let invalid = match &terms {
+                Some(Err(refused)) => Err(refused.clone()),
+                Some(Ok(terms)) if offer.needs_check() => self.check(&offer, terms).await.map(Some),
+                _ => Ok(None),
+            };
+            // The client may have left.
+            match invalid.map(|invalid| offer.choose(invalid)) {
+                Ok(Ok(chosen)) => taken.push((chosen, answer)),
+                Ok(Err(invalid)) => drop(answer.send(Ok(Posted::Invalid(invalid)))),
+                Err(refused) => drop(answer.send(Err(refused))),
             }
         }
-        if valid.len() == count {
-            answer_all(valid, &self.publish(batches).await);
-        } else if !valid.is_empty() {
-            let mut events = Events::default();
-            let own = valid.iter().flat_map(|post| post.batches.iter());
-            own.flat_map(Events::lines).for_each(|line| events.push(line));
-            answer_all(valid, &self.publish(&[events]).await);
+        let chosen = taken.iter().map(|(chosen, _)| chosen);
+        let outcome = match taken.len() {
+            0 => return,
+            len if len == count && chosen.clone().all(|chosen| chosen.places.is_none()) => {
+                self.publish(batches).await
+            }
+            _ => {
+                let own = chosen.flat_map(|chosen| chosen.batches.iter());
+                let batches = batches_of(own.flat_map(Events::lines));
+                self.publish(&batches).await
+            }
+        };
+        let mut position = 0;
+        for (chosen, answer) in taken {
+            let mut own = outcome.clone();
+            own.iter_mut().flatten().for_each(|stored| stored.place.position = position);
+            position += chosen.batches.iter().map(Events::len).sum::<usize>() as u32;
+            let _ = answer.send(own.map(|stored| Posted::Stored(chosen, stored)));
         }
     }
 
@@ -192,18 +255,15 @@ impl Publisher {
         })
     }
 
-    /// The events that refuse a post.
-    async fn check(&self, post: &Post, terms: &Stored) -> Result<Invalid, Refused> {
-        if !post.is_strict {
-            return Ok(Invalid::default());
-        }
-        let bytes: usize = post.batches.iter().map(|events| events.payload().len()).sum();
+    /// The events of an offer that would be dead letters.
+    async fn check(&self, offer: &Offer, terms: &Stored) -> Result<Invalid, Refused> {
+        let bytes: usize = offer.batches.iter().map(|events| events.payload().len()).sum();
         // The cost of a JSON Schema does not follow from the size of an event.
         if bytes <= FEW_BYTES && !terms.schemas.has_schemas() {
-            return Ok(Invalid::among(&self.plan, &post.batches, terms));
+            return Ok(Invalid::among(&self.plan, &offer.batches, terms));
         }
         let (plan, batches, terms) =
-            (Arc::clone(&self.plan), Arc::clone(&post.batches), terms.clone());
+            (Arc::clone(&self.plan), Arc::clone(&offer.batches), terms.clone());
         let checked = tokio::task::spawn_blocking(move || Invalid::among(&plan, &batches, &terms));
         checked
             .await
@@ -247,18 +307,6 @@ impl Publisher {
             })?);
         }
         Ok(all)
-    }
-}
-
-/// Answers the requests that shared one batch.
-fn answer_all(posts: Vec<Post>, outcome: &Result<Vec<Stored>, Refused>) {
-    let mut position = 0;
-    for Post { batches, answer, .. } in posts {
-        let mut own = outcome.clone();
-        own.iter_mut().flatten().for_each(|stored| stored.place.position = position);
-        position += batches.iter().map(Events::len).sum::<usize>() as u32;
-        // The client may have left.
-        let _ = answer.send(own.map(Posted::Stored));
     }
 }
 

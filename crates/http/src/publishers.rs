@@ -17,7 +17,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::answer::Refused;
-use crate::publisher::{Post, Posted, Publisher, State, StreamPort};
+use crate::publisher::{Offer, Post, Posted, Publisher, State, StreamPort};
 
 /// How much older an event may be than earlier ones, before its window is published without it.
 const DISORDER_MS: i64 = 5_000;
@@ -150,7 +150,7 @@ impl Publishers {
         let ((posts, posted), state) = (mpsc::channel(WAITING), Arc::default());
         if matches!(key.1, Poster::Lane(_)) {
             let answer = oneshot::channel().0;
-            let _ = posts.try_send(Post { batches: Arc::new([]), is_strict: false, answer });
+            let _ = posts.try_send(Post { offer: Offer::default(), answer });
         }
         let plan = Arc::clone(plan);
         tokio::spawn(Publisher { plan, live, state: Arc::clone(&state) }.run(posted));
@@ -227,15 +227,14 @@ impl Publishers {
     pub(crate) async fn post(
         &self,
         route: &Route,
-        batches: Arc<[Events]>,
+        offer: Offer,
         is_single: bool,
-        is_strict: bool,
     ) -> Result<Posted, Refused> {
         let (answer, answered) = oneshot::channel();
         let may_share =
-            is_single && !route.backfill && route.plan.has_columns() && are_live(&batches);
+            is_single && !route.backfill && route.plan.has_columns() && are_live(&offer.batches);
         let publisher = if may_share { self.for_single(route) } else { self.of(route) };
-        let post = Post { batches, is_strict, answer };
+        let post = Post { offer, answer };
         publisher.posts.try_send(post).map_err(|refused| match refused {
             TrySendError::Full(_) => Refused::new(
                 StatusCode::SERVICE_UNAVAILABLE,

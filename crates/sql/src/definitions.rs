@@ -23,7 +23,7 @@ pub struct NewStream {
     pub options: Vec<Setting>,
 }
 
-/// `name type [AS (path)] [FORMAT '…'] [ZONE '…'] [NOT NULL] [DEFAULT now()]`.
+/// `name type [AS (path)] [FORMAT '…'] [ZONE '…'] [[NOT] NULL] [DEFAULT now() | number]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamColumn {
     /// Its name.
@@ -32,8 +32,10 @@ pub struct StreamColumn {
     pub ty: String,
     /// Where an event has its value, as a plan spells a path.
     pub path: Option<String>,
-    /// Whether every event needs a value.
-    pub not_null: bool,
+    /// Whether every event needs a value, if it says that.
+    pub not_null: Option<bool>,
+    /// The number that an event without a value has.
+    pub default: Option<String>,
     /// Whether an event without a value gets the time of its arrival.
     pub defaults_to_now: bool,
     /// How its times are written.

@@ -4,13 +4,13 @@ use cortado_engine::CompileError;
 use cortado_engine::sql::{
     Check, NewStream, Parameter, Setting, StreamChange, StreamColumn, add_check, quoted,
 };
-use cortado_engine::view::EventColumn;
+use cortado_engine::view::{EventColumn, ValueReader};
 use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
 use toml::{Table, Value};
 
 use crate::plan::{
-    CHANGING, ColumnDefault, ColumnTable, Columns, StreamPlan, UNLIMITED, unchangeable,
+    CHANGING, Column, ColumnTable, Columns, NOW, StreamPlan, UNLIMITED, unchangeable,
 };
 use crate::schema::SchemaSet;
 
@@ -67,7 +67,11 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
             return Err(format!("the option '{key}' is given twice").into());
         }
     }
-    let columns: Vec<_> = new.columns.iter().map(table_of).collect();
+    let columns = new.columns.iter().map(|column| ColumnTable {
+        required: column.not_null.unwrap_or_else(|| is_amount(column)),
+        ..table_of(column)
+    });
+    let columns = Vec::from_iter(columns);
     if let Some(column) = new.columns.iter().find(|column| column.defaults_to_now) {
         time.entry("field").or_insert_with(|| column.name.as_str().into());
     }
@@ -87,6 +91,12 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
     Ok(written.checked()?.0)
 }
 
+/// Whether a column has numbers and no default. A sum would hide that an event lacks one.
+fn is_amount(column: &StreamColumn) -> bool {
+    column.default.is_none()
+        && ValueReader::new(&column.ty, None, None).is_ok_and(|reader| reader.ty().is_number())
+}
+
 /// The `CREATE STREAM` that gives the text of a plan again, with the columns that the stream has now. `None` if only a
 /// plan can say that.
 #[must_use]
@@ -102,8 +112,7 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
         return None;
     }
     let items = columns.iter().zip(&file.columns);
-    let mut items =
-        Vec::from_iter(items.map(|(column, table)| column_text(table, column.spelling())));
+    let mut items = Vec::from_iter(items.map(|(column, table)| column_text(table, column)));
     if id == Value::Boolean(false) {
         options.insert("id".to_owned(), id);
     } else {
@@ -119,16 +128,18 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
     Some(format!("CREATE STREAM {} ({}){}", quoted(name), items.join(", "), with_options(&options)))
 }
 
-fn column_text(table: &ColumnTable, ty: &str) -> String {
+fn column_text(table: &ColumnTable, column: &Column) -> String {
     let ColumnTable { name, path, required, format, zone, default, .. } = table;
     let details = [
         path.as_ref().map(|path| format!(" AS ({})", literal(path))),
         format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
         zone.as_ref().map(|zone| format!(" ZONE {}", literal(zone))),
         required.then(|| " NOT NULL".to_owned()),
-        default.map(|ColumnDefault::Now| " DEFAULT now()".to_owned()),
+        (!required && default.is_none() && column.ty().is_number()).then(|| " NULL".to_owned()),
+        default.as_ref().map(|default| format!(" DEFAULT {default}")),
     ];
-    format!("{} {ty}{}", quoted(name), String::from_iter(details.into_iter().flatten()))
+    let details = String::from_iter(details.into_iter().flatten());
+    format!("{} {}{details}", quoted(name), column.spelling())
 }
 
 /// ` WITH (…)`, or nothing if there are no options.
@@ -234,9 +245,10 @@ pub fn alter(
 }
 
 fn table_of(column: &StreamColumn) -> ColumnTable {
-    let StreamColumn { name, ty, path, not_null, defaults_to_now, format, zone } = column.clone();
-    let default = defaults_to_now.then_some(ColumnDefault::Now);
-    ColumnTable { name, ty, path, required: not_null, format, zone, default }
+    let StreamColumn { name, ty, path, not_null, default, defaults_to_now, format, zone } =
+        column.clone();
+    let default = defaults_to_now.then(|| NOW.to_owned()).or(default);
+    ColumnTable { name, ty, path, required: not_null == Some(true), format, zone, default }
 }
 
 fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, CompileError> {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cortado_json::{Document, Invalid};
+use cortado_protocol::Rules;
 use serde::{Deserialize, Serialize};
 
 use crate::defect::Defect;
@@ -99,6 +100,27 @@ pub struct CodedLetter {
     pub raw: Bytes,
 }
 
+/// It stands on both sides of the reason and the path with which a door has refused an event. No JSON has this byte.
+const REFUSAL_MARK: u8 = 0x1f;
+
+/// The line that makes a dead letter of what a door has refused for a reason of its own.
+#[must_use]
+pub fn refused_line(reason: &str, path: &str, sent: &[u8]) -> Vec<u8> {
+    let refusal = serde_json::json!([reason, path]).to_string();
+    let mut line =
+        [&[REFUSAL_MARK], refusal.as_bytes(), &[REFUSAL_MARK], sent.trim_ascii()].concat();
+    line.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')).for_each(|byte| *byte = b' ');
+    line
+}
+
+/// The refusal of such a line, and what was sent.
+fn split_refusal(line: &[u8]) -> Option<(Invalid, &[u8])> {
+    let line = line.strip_prefix(&[REFUSAL_MARK])?;
+    let end = memchr::memchr(REFUSAL_MARK, line)?;
+    let (reason, path) = serde_json::from_slice(&line[..end]).ok()?;
+    Some((Invalid { reason, path }, &line[end + 1..]))
+}
+
 /// Whether a letter keeps its tag. Its event is JSON then, so no part of it looks like one.
 pub(crate) fn keeps_tag(defect: &Defect) -> bool {
     !matches!(defect, Defect::TooLarge { .. } | Defect::NotJson)
@@ -109,6 +131,12 @@ impl CodedLetter {
     #[must_use]
     pub fn explain(self, schemas: &SchemaSet) -> DeadLetter {
         let Self { position, defect, raw } = self;
+        if let Some((Invalid { reason, path }, sent)) =
+            split_refusal(&raw).filter(|_| schemas.rules() >= Rules::V4)
+        {
+            let (kind, raw) = (Kind::Validation, raw.slice_ref(sent));
+            return DeadLetter { position, kind, reason, path, raw, tag: None };
+        }
         let (tag, event) = if keeps_tag(&defect) { split(&raw) } else { (None, &*raw) };
         let (tag, raw) = (tag.map(str::to_owned), raw.slice_ref(event));
         let is_valid = matches!(defect, Defect::Field { .. });

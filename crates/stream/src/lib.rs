@@ -68,9 +68,12 @@ pub use fold::{Deltas, Input, Sink, Worker};
 pub use glance::{Claimed, glance, is_timed_by_arrival};
 pub use late::{LateEvents, late_rows};
 pub use letter_rows::{Conflict, conflict_row, dead_row, shortened};
-pub use letters::{CodedLetter, DeadLetter, DeadLetters, Kind, LetterCause, TOO_LATE};
+pub use letters::{
+    CodedLetter, DeadLetter, DeadLetters, Kind, LetterCause, TOO_LATE, refused_line,
+};
 pub use map::{
-    check_inserted, dead_letters, is_valid, map_carrying, map_events, map_uncommitted, valid_event,
+    check_inserted, dead_letters, is_valid, key_of_letter, map_carrying, map_events,
+    map_uncommitted, valid_event,
 };
 pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};

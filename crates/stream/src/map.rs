@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
+use cortado_protocol::outbox::Probe;
 use cortado_protocol::stream::{EventTerms, Place, Publisher, StoredEvent, StreamHeader};
 use cortado_protocol::{Edge, META_SLOT, Rules, Slot};
 
@@ -196,6 +197,23 @@ pub fn valid_event(
         raw: line.slice_ref(raw),
         terms: EventTerms { horizon_ms, ..EventTerms::default() },
     })
+}
+
+/// The id that a dead letter has or would get, and its time as far as that can be read.
+#[must_use]
+pub fn key_of_letter(
+    plan: &StreamPlan,
+    sent_at_ms: i64,
+    line: &[u8],
+    tag: impl FnOnce() -> String,
+) -> Option<Probe> {
+    let (mut document, mut id, rules) = (Document::exact(), String::new(), Rules::NEWEST);
+    let event = document.read(line).ok().filter(|event| event.is_object())?;
+    match plan.id_fields() {
+        [] => id = tag(),
+        _ => plan.event_id().write(event, rules, &mut Vec::new(), &mut id).ok()?,
+    }
+    Some(Probe { id, at_ms: plan.event_time().of(event, rules, sent_at_ms).unwrap_or(sent_at_ms) })
 }
 
 /// The lines of a batch that are not blank, with their positions.
@@ -398,7 +416,9 @@ impl<'b> Reader<'b> {
         }
         let at_ms = plan.event_time().of(event, rules, arrived.unwrap_or(sent_at_ms))?;
         let columns = schemas.columns(plan);
-        if at_ms > sent_at_ms.saturating_add(columns.future_ms().unwrap_or(plan.future_ms())) {
+        if at_ms
+            > sent_at_ms.saturating_add(columns.future_ms().unwrap_or(plan.future_under(rules)))
+        {
             let field = match plan.event_time().field() {
                 Some(field) if rules > Rules::V1 => pointer(field.path()),
                 _ => plan.time().to_owned(),

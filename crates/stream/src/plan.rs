@@ -29,7 +29,7 @@ use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_rollup, check_webhook, check_window, pieces,
 };
 pub use columns::{Column, Columns};
-pub(crate) use columns::{ColumnDefault, ColumnTable, time_of};
+pub(crate) use columns::{ColumnTable, NOW, time_of};
 use document::{AuditTable, Document, SchemasTable};
 use event_time::EventTime;
 pub use event_time::Timing;
@@ -48,6 +48,9 @@ pub use webhook::{Retry, Webhook, without_secrets};
 
 /// Longest plan in bytes.
 const PLAN_BYTES: usize = 256 << 10;
+
+/// How far a clock may be ahead, unless a plan says that. Stripe allows as much.
+const AHEAD_MS: i64 = 5 * 60_000;
 
 /// Number of spans of ids in a horizon.
 const ID_SPANS: i64 = 6;
@@ -89,7 +92,7 @@ struct Checked {
     lateness_ms: i64,
     idle_ms: i64,
     skew_ms: i64,
-    future_ms: i64,
+    future_ms: Option<i64>,
     seal_ms: i64,
     horizon_ms: i64,
     /// The longest horizon of any event.
@@ -274,8 +277,8 @@ impl StreamPlan {
             shortest_ms,
             seal_ms: span(&stream.seal, 600_000)?,
             idle_ms: span(&stream.idle, 10_000)?,
-            skew_ms: span(&stream.skew, 60_000)?,
-            future_ms: span(&stream.future, 60_000)?,
+            skew_ms: span(&stream.skew, AHEAD_MS)?,
+            future_ms: stream.future.as_ref().map(|_| span(&stream.future, 0)).transpose()?,
             envelope,
             payload,
             windows: checked,
@@ -399,7 +402,18 @@ impl StreamPlan {
     /// How much later than the sending of its batch an event may be, in milliseconds.
     #[must_use]
     pub fn future_ms(&self) -> i64 {
-        self.0.future_ms
+        self.future_under(Rules::NEWEST)
+    }
+
+    /// The same in a batch with these rules.
+    pub(crate) fn future_under(&self, rules: Rules) -> i64 {
+        self.0.future_ms.unwrap_or(if rules >= Rules::V4 { AHEAD_MS } else { 60_000 })
+    }
+
+    /// The rules with which the stream began.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.0.source.1
     }
 
     /// Longest time between two events with one id that contradict each other, in milliseconds.

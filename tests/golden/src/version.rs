@@ -21,6 +21,7 @@ pub const VERSIONS: &[Version] = &[
     Version { format: Format::Rules, number: 1, release: Some("10ae1ea") },
     Version { format: Format::Rules, number: 2, release: Some("302e073") },
     Version { format: Format::Rules, number: 3, release: Some("e6832cd") },
+    Version { format: Format::Rules, number: 4, release: None },
 ];
 
 /// A group of encodings that share a version number.

@@ -15,7 +15,12 @@ fn a_stream_has_columns_a_key_and_options() {
         ("usage", true, "Id n")
     );
     let columns = stream.columns.iter().map(|column| {
-        (&*column.ty, column.path.as_deref(), column.format.as_deref(), column.not_null)
+        (
+            &*column.ty,
+            column.path.as_deref(),
+            column.format.as_deref(),
+            column.not_null == Some(true),
+        )
     });
     assert_eq!(
         columns.collect::<Vec<_>>(),

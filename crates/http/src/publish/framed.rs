@@ -84,8 +84,8 @@ impl Framed {
     }
 
     /// Adds an event that is one line of JSON, as if it stood on a line of its own.
-    pub(super) fn push(&mut self, plan: &StreamPlan, event: &str) {
-        Events::push_to(&mut self.batches, Line::new(plan, Rules::NEWEST, event.as_bytes()));
+    pub(super) fn push(&mut self, plan: &StreamPlan, event: &[u8]) {
+        Events::push_to(&mut self.batches, Line::new(plan, Rules::NEWEST, event));
         self.lines.push(self.lines.len() as u64 + 1);
     }
 
@@ -97,10 +97,9 @@ impl Framed {
         limits: Limits,
     ) -> Result<Self, Refused> {
         let (mut framed, mut framer) = (Self::default(), Framer::new(plan.clone(), Rules::NEWEST));
-        let (mut piece, mut has_array) = (vec![0; bytes.clamp(512, PIECE_BYTES)], false);
+        let mut piece = vec![0; bytes.clamp(512, PIECE_BYTES)];
         loop {
             let len = text.read(&mut piece).map_err(unreadable)?;
-            has_array = has_array || framed.lines.is_empty() && piece[..len].contains(&b'[');
             let mut keep = |number, line: Line<'_>| {
                 if !line.is_blank() && framed.lines.len() <= limits.events() {
                     Events::push_to(&mut framed.batches, line);
@@ -116,10 +115,7 @@ impl Framed {
                 break;
             }
         }
-        // A sender that flushes on a timer posts empty batches. The framer makes a line of one that has no wrapper.
-        let solid =
-            framed.events().flat_map(|line| line.text).filter(|byte| !byte.is_ascii_whitespace());
-        if solid.eq(b"[]") || has_array && framed.lines.is_empty() {
+        if framer.is_empty_batch() {
             return Ok(Self::default());
         }
         if framed.events().all(|line| line.claimed.is_none()) {

@@ -1,6 +1,6 @@
 //! Translates the requests of other products' clients into events, and gives the answers that these clients expect.
 //!
-//! An adapter checks only what its product requires. The stream validates the events like those of any strict post.
+//! An adapter checks only what its product requires. What it refuses becomes a dead letter, like what the stream refuses.
 
 mod event;
 pub(super) mod lago;
@@ -9,21 +9,19 @@ pub(super) mod stripe;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use cortado_stream::StreamPlan;
+use cortado_stream::{StreamPlan, refused_line};
+use serde_json::value::RawValue;
 
 use super::framed::{Framed, Limits};
-use super::ids::Key;
 use crate::answer::Refused;
-use crate::invalid::{Flaw, Invalid};
+use crate::invalid::Flaw;
 use crate::products::Product;
 use event::Event;
 
 /// What a request has said, beside the events for its stream.
 pub(super) struct Translation {
     pub(super) product: Product,
-    /// The events that its product does not allow.
-    pub(super) invalid: Invalid,
-    /// The others, if the answer repeats them.
+    /// The events that its product allows, if the answer repeats them.
     events: Vec<Event>,
 }
 
@@ -32,32 +30,34 @@ pub(super) fn translate(
     product: Product,
     plan: &StreamPlan,
     text: &[u8],
-    key: Option<&Key>,
+    sender: stripe::Sender<'_>,
     limits: Limits,
 ) -> Result<(Framed, Translation), Refused> {
     let product = match product {
         Product::OpenMeter if lago::is_event(text) => Product::Lago,
         other => other,
     };
-    let (mut framed, mut invalid, mut events) = (Framed::default(), Invalid::default(), Vec::new());
-    let take = |event: Result<Event, Flaw>| match event
+    let (mut framed, mut events) = (Framed::default(), Vec::new());
+    let mut take = |sent: &[u8], event: Result<Event, Flaw>| match event
         .and_then(|event| Ok((event.json_for(plan)?, event)))
     {
         Ok((json, event)) => {
-            framed.push(plan, &json);
+            framed.push(plan, json.as_bytes());
             events.extend((product != Product::OpenMeter).then_some(event));
-            invalid.push(None);
         }
-        Err(flaw) => invalid.push(Some(flaw)),
+        Err(Flaw { reason, path, .. }) => framed.push(plan, &refused_line(&reason, &path, sent)),
+    };
+    let mut take_all = |all: Vec<&RawValue>, read: fn(&RawValue) -> Result<Event, Flaw>| {
+        all.into_iter().for_each(|json| take(json.get().as_bytes(), read(json)));
     };
     match product {
-        Product::OpenMeter => openmeter::events(text, limits)?.for_each(take),
-        Product::Lago => [lago::event(text)?].into_iter().for_each(take),
-        Product::LagoBatch => lago::events(text, limits)?.for_each(take),
-        Product::StripeV1 => [stripe::of_form(text, key)].into_iter().for_each(take),
-        Product::StripeV2 => [stripe::of_json(text, key)?].into_iter().for_each(take),
+        Product::OpenMeter => take_all(openmeter::events(text, limits)?, openmeter::checked),
+        Product::Lago => take_all(vec![lago::event(text)?], lago::checked),
+        Product::LagoBatch => take_all(lago::events(text, limits)?, lago::checked),
+        Product::StripeV1 => take(text, stripe::of_form(text, plan, sender)),
+        Product::StripeV2 => take(text, stripe::of_json(text, plan, sender)?),
     }
-    Ok((framed, Translation { product, invalid, events }))
+    Ok((framed, Translation { product, events }))
 }
 
 impl Translation {

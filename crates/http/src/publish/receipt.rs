@@ -9,7 +9,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::answer::{Answer, refusal};
-use crate::invalid::{Flaw, Invalid, flaws, sentence};
+use crate::invalid::{self, Flaw, Invalid, flaws, sentence};
 
 /// Most dead letters that a receipt lists.
 const LISTED: usize = 4_096;
@@ -55,14 +55,15 @@ pub(crate) struct NotValid {
 }
 
 impl Receipt {
-    /// The receipt for the batches of a request. `lines` has the line of each event of the request, and `places` says
-    /// which of these events the batches have.
+    /// The receipt for the batches of a request. `lines` has the line of each event of the request, and `place` says
+    /// which of these each event of the batches is.
     pub(super) fn of<'b>(
         plan: &StreamPlan,
         batches: impl Iterator<Item = (&'b Events, &'b Stored)>,
         lines: &[u64],
-        mut places: impl Iterator<Item = usize>,
+        place: impl Fn(usize) -> usize,
     ) -> Self {
+        let mut places = (0..).map(place);
         let mut receipt = Self { received: lines.len(), ..Self::default() };
         for (number, (events, stored)) in batches.enumerate() {
             if number == 0 {
@@ -96,21 +97,21 @@ impl Receipt {
         }
     }
 
-    /// Whether some of the stored events count, and others of the request do not.
-    pub(super) const fn is_partial(&self) -> bool {
-        self.accepted != 0 && self.accepted != self.received
+    /// Whether all events count, or so many are dead letters.
+    pub(super) const fn is_as_foreseen(&self, dead: usize) -> bool {
+        self.accepted == self.received || self.dead_count == dead
     }
 
-    /// Whether all events count.
-    pub(super) const fn is_clean(&self) -> bool {
-        self.accepted == self.received
+    /// The first dead letters, by their places in the request.
+    pub(super) fn flaws(&self) -> impl Iterator<Item = (usize, Flaw)> {
+        self.dead.iter().take(invalid::LISTED).map(|NotValid { event, reason, path, .. }| {
+            (event - 1, Flaw { path: path.clone(), ..Flaw::new(reason) })
+        })
     }
 
-    /// It is a success only if all events count.
-    pub(super) fn answer(self) -> Response {
-        let Some(NotValid { event, reason, path, .. }) = self.dead.first() else {
-            return Answer::json(&self).to(&HeaderMap::new());
-        };
+    /// What its sender is told, unless all events count.
+    pub(super) fn refusal(&self) -> Option<String> {
+        let NotValid { event, reason, path, .. } = self.dead.first()?;
         let first = sentence((self.dead_count, self.received), *event, reason, path);
         let others = match self.received - self.dead_count {
             0 => "",
@@ -119,8 +120,15 @@ impl Receipt {
                 "; the other events have no ids of their own, so this attempt has not stored them: post them again, unless an earlier attempt may have"
             }
         };
-        let error = Some(format!("{first}; the dead letters keep that{others}"));
-        refusal(StatusCode::UNPROCESSABLE_ENTITY, &Self { error, ..self })
+        Some(format!("{first}; the dead letters keep that{others}"))
+    }
+
+    /// It is a success only if all events count.
+    pub(super) fn answer(self) -> Response {
+        match self.refusal() {
+            None => Answer::json(&self).to(&HeaderMap::new()),
+            error => refusal(StatusCode::UNPROCESSABLE_ENTITY, &Self { error, ..self }),
+        }
     }
 }
 

@@ -10,18 +10,18 @@ use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::{Caller, Role};
-use cortado_sdk::publisher::Events;
 
 use super::form::{Coding, Form};
 use super::framed::{self, Framed, Limits};
 use super::ids::Key;
+use super::product::stripe::Sender;
 use super::product::{self, Translation};
 use super::receipt::{Receipt, StrictProblem};
 use crate::answer::{Refused, refusal};
 use crate::body::{self, BODY_BYTES, BODY_TIME};
 use crate::names::{self, Asker, Purpose};
 use crate::products::Product;
-use crate::publisher::{Posted, StreamPort};
+use crate::publisher::{Chosen, Offer, Posted, StreamPort};
 use crate::publishers::{Place, Route, Size};
 use crate::request_id::Routine;
 use crate::site::Site;
@@ -54,7 +54,11 @@ pub(super) async fn serve(
     let answer = async {
         let order = order?;
         let (key, form) = (Key::of(headers, &order.caller.name)?, Arc::new(Form::of(headers)?));
-        Request { site, order, key, form }.publish(body::declared_len(headers), &mut body).await
+        let account = headers.get("stripe-account").filter(|account| !account.is_empty());
+        let account = account.map(|account| String::from_utf8_lossy(account.as_bytes()).into());
+        Request { site, order, key, account, form }
+            .publish(body::declared_len(headers), &mut body)
+            .await
     };
     let (began, answer) = (Instant::now(), answer.await);
     site.meters.request("post", began.elapsed());
@@ -75,6 +79,8 @@ struct Request<'r> {
     site: &'r Arc<Site>,
     order: Order,
     key: Option<Key>,
+    /// The connected account that a client of Stripe names.
+    account: Option<Arc<str>>,
     form: Arc<Form>,
 }
 
@@ -165,15 +171,19 @@ impl Request<'_> {
         let framing = |limits| {
             let (plan, form) = (Arc::clone(&route.plan), Arc::clone(&self.form));
             let (body, key, product) = (body.clone(), key.clone(), self.order.product);
+            let account = self.account.clone();
             move || {
                 let (framed, translation) = match product {
                     Some(product) => {
-                        let (text, key) = (
-                            framed::text_of(&form, body, limits)?,
-                            key.as_ref().map(|(key, _)| key),
-                        );
-                        let (framed, translation) =
-                            product::translate(product, &plan, &text, key, limits)?;
+                        let text = framed::text_of(&form, body, limits)?;
+                        let (key, account) = (key.as_ref().map(|(key, _)| key), account.as_deref());
+                        let (framed, translation) = product::translate(
+                            product,
+                            &plan,
+                            &text,
+                            Sender { key, account },
+                            limits,
+                        )?;
                         (framed, Some(translation))
                     }
                     None => (Framed::of(&plan, &form, body, limits)?, None),
@@ -208,84 +218,38 @@ impl Request<'_> {
     ) -> Result<Response, Refused> {
         let (framed, translation) = self.frame(route, body, large).await?;
         let (Framed { batches, lines, made_ids }, plan) = (framed, Arc::clone(&route.plan));
-        // A repaired request would give its valid events other ids, or none, and they would count twice.
-        let have_own_ids = |invalid: &[usize]| {
-            !plan.id_fields().is_empty()
-                && made_ids.iter().all(|at| invalid.binary_search(at).is_ok())
-        };
-        let mut is_all_or_none = self.order.is_strict || !have_own_ids(&[]);
-        let (batches, is_tiny): (Arc<[Events]>, _) = (batches.into(), self.is_tiny(body.len()));
+        let without_ids =
+            if plan.id_fields().is_empty() { Vec::from_iter(0..lines.len()) } else { made_ids };
+        let offer = Offer { batches: batches.into(), is_strict: self.order.is_strict, without_ids };
         let publishers = &self.site.publishers;
-        let mut posted = match &translation {
-            Some(Translation { invalid, .. }) if !invalid.places.is_empty() => {
-                Posted::Invalid(invalid.clone())
-            }
-            _ if batches.is_empty() => Posted::Stored(Vec::new()),
-            _ => publishers.post(route, Arc::clone(&batches), is_tiny, is_all_or_none).await?,
+        let posted = match lines.is_empty() {
+            true => Posted::Stored(Chosen::default(), Vec::new()),
+            false => publishers.post(route, offer, self.is_tiny(body.len())).await?,
         };
-        if !self.order.is_strict
-            && matches!(&posted, Posted::Invalid(all) if have_own_ids(&all.places))
-        {
-            is_all_or_none = false;
-            posted = publishers.post(route, Arc::clone(&batches), is_tiny, false).await?;
-        }
-        let stored = match (posted, &translation) {
-            (Posted::Stored(stored), _) => stored,
-            (Posted::Invalid(invalid), Some(own)) => {
-                return Ok(own.product.refuse_events(&invalid));
-            }
-            (Posted::Invalid(invalid), None) if self.order.is_strict => {
+        let (Chosen { batches, places, foreseen }, stored) = match posted {
+            Posted::Stored(chosen, stored) => (chosen, stored),
+            Posted::Invalid(invalid) => {
                 return Ok(refusal(StatusCode::BAD_REQUEST, &StrictProblem::of(invalid, &lines)));
-            }
-            (Posted::Invalid(invalid), None) => {
-                return self.store_dead(route, batches, lines, invalid.places).await;
             }
         };
         let is_all_valid = stored.iter().all(|stored| stored.is_all_valid);
         let is_quick = is_all_valid && (translation.is_none() || body.len() <= TINY_BYTES);
         let answer = move || {
             let batches = batches.iter().zip(&stored);
-            let receipt = Receipt::of(&plan, batches.clone(), &lines, 0..);
-            if is_all_or_none && !receipt.is_clean() {
+            let place = |at: usize| places.as_ref().map_or(at, |places| places[at]);
+            let receipt = Receipt::of(&plan, batches.clone(), &lines, place);
+            if foreseen.is_some_and(|dead| !receipt.is_as_foreseen(dead)) {
                 return Err(changed_meanwhile());
             }
             let arrivals =
                 batches.flat_map(|(events, stored)| events.lines().map(|_| stored.sent_at_ms));
-            Ok(match translation {
-                Some(translation) => translation.answer(arrivals),
-                None => receipt.answer(),
+            Ok(match (translation, receipt.refusal()) {
+                (Some(own), Some(why)) => own.product.refuse_events(why, receipt.flaws()),
+                (Some(translation), None) => translation.answer(arrivals),
+                (None, _) => receipt.answer(),
             })
         };
         if is_quick { answer() } else { publishers.work(answer).await? }
-    }
-
-    /// Stores only the events at these places, which become dead letters.
-    async fn store_dead(
-        &self,
-        route: &Route,
-        batches: Arc<[Events]>,
-        lines: Vec<u64>,
-        places: Vec<usize>,
-    ) -> Result<Response, Refused> {
-        let (publishers, plan) = (&self.site.publishers, Arc::clone(&route.plan));
-        let choose = move || {
-            let (mut dead, all) = (Vec::new(), batches.iter().flat_map(Events::lines));
-            for (_, line) in all.enumerate().filter(|(at, _)| places.binary_search(at).is_ok()) {
-                Events::push_to(&mut dead, line);
-            }
-            (Arc::<[Events]>::from(dead), places)
-        };
-        let (dead, places) = publishers.work(choose).await?;
-        let Posted::Stored(stored) =
-            publishers.post(route, Arc::clone(&dead), false, false).await?
-        else {
-            unreachable!("only a strict post is found invalid");
-        };
-        let answer = move || {
-            let receipt = Receipt::of(&plan, dead.iter().zip(&stored), &lines, places.into_iter());
-            if receipt.is_partial() { Err(changed_meanwhile()) } else { Ok(receipt.answer()) }
-        };
-        publishers.work(answer).await?
     }
 }
 

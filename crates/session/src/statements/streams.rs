@@ -59,9 +59,9 @@ pub(super) async fn create_stream(
     if statement.primary_key.is_empty()
         && !statement.options.iter().any(|option| option.key == "id")
     {
-        let warning = "the stream has no PRIMARY KEY, so an event that is sent twice counts twice; the option \
-                       id = false says that this is meant";
-        run.cx.warn(warning);
+        let message = "the stream has no PRIMARY KEY, so an event that is sent twice would count twice; add a key, \
+                       or WITH (id = false) if that is meant";
+        return Err(Error::bad_input(message));
     }
     free_name(run.txn, name).await?;
     let taken = || {

@@ -235,7 +235,7 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
         declared: column.digits().map(|(whole, scale)| Declared::Digits(whole + scale)),
         constraints: Constraints {
             not_null: column.is_required(),
-            default: column.defaults_to_now().then(|| "now()".to_owned()),
+            default: column.default().map(str::to_owned),
             ..Constraints::default()
         },
         ..StoredColumn::new(column.name(), column.ty())

@@ -171,15 +171,20 @@ impl Reader<'_> {
             } else if column.zone.is_none() && self.takes(&[ZONE]) {
                 column.zone = Some(self.parser.parse_literal_string()?);
             } else if self.takes(&[NOT, NULL]) {
-                column.not_null = true;
-            } else if !column.defaults_to_now && self.takes(&[Keyword::DEFAULT]) {
-                self.now()?;
-                column.defaults_to_now = true;
+                column.not_null = Some(true);
+            } else if self.takes(&[NULL]) {
+                column.not_null.get_or_insert(false);
+            } else if !column.defaults_to_now
+                && column.default.is_none()
+                && self.takes(&[Keyword::DEFAULT])
+            {
+                column.default = self.default()?;
+                column.defaults_to_now = column.default.is_none();
             } else if self.takes(&[PRIMARY, KEY]) {
                 is_key = true;
             } else if let Some(check) = self.check()? {
                 checks.push(check);
-            } else if !self.takes(&[NULL]) {
+            } else {
                 break;
             }
         }
@@ -188,8 +193,8 @@ impl Reader<'_> {
         Ok((column, is_key))
     }
 
-    /// The one default that a stream has, in any of PostgreSQL's spellings.
-    fn now(&mut self) -> Result<(), Problem> {
+    /// A number, or `None` for the present time in any of PostgreSQL's spellings.
+    fn default(&mut self) -> Result<Option<String>, Problem> {
         const SPELLINGS: [&str; 6] = [
             "now()",
             "current_timestamp",
@@ -202,10 +207,12 @@ impl Reader<'_> {
         // `NOT NULL` may follow, which is no part of the expression.
         let written = self.parser.parse_subexpr(u8::MAX)?.to_string().to_lowercase();
         if SPELLINGS.contains(&&*written) {
-            return Ok(());
+            return Ok(None);
+        } else if written.parse::<f64>().is_ok_and(f64::is_finite) {
+            return Ok(Some(written));
         }
-        let message = "a stream takes only DEFAULT now(), for the time of its events; for other values, use \
-                       coalesce in its views";
+        let message = "a stream takes only DEFAULT now(), for the time of its events, and numbers as defaults; for \
+                       other values, use coalesce in its views";
         Err(Problem::Unsupported(message.to_owned(), at))
     }
 
@@ -271,9 +278,19 @@ impl Reader<'_> {
                 "only CREATE STREAM takes DEFAULT now(); create another stream, and INSERT the events into it",
             ),
             (column, _) if action == ADD => Ok(StreamChange::Add(column)),
-            (StreamColumn { name, ty, path: None, not_null: false, format, zone, .. }, _) => {
-                Ok(StreamChange::Retype { column: name, ty, format, zone })
-            }
+            (
+                StreamColumn {
+                    name,
+                    ty,
+                    path: None,
+                    not_null: None | Some(false),
+                    default: None,
+                    format,
+                    zone,
+                    ..
+                },
+                _,
+            ) => Ok(StreamChange::Retype { column: name, ty, format, zone }),
             _ => refused(
                 "TYPE takes only FORMAT and ZONE; for anything else, drop the column and add it again",
             ),

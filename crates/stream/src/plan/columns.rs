@@ -33,16 +33,12 @@ pub(crate) struct ColumnTable {
     pub(crate) required: bool,
     pub(crate) format: Option<String>,
     pub(crate) zone: Option<String>,
-    pub(crate) default: Option<ColumnDefault>,
+    /// What it has if an event gives it no value: [`NOW`], or a number.
+    pub(crate) default: Option<String>,
 }
 
-/// What a column has if an event gives it no value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum ColumnDefault {
-    /// The time of the event's arrival.
-    #[serde(rename = "now()")]
-    Now,
-}
+/// The default that stands for the time of an event's arrival.
+pub(crate) const NOW: &str = "now()";
 
 /// What `ALTER STREAM` can change, as it is written outside of a plan.
 #[derive(Serialize, Deserialize)]
@@ -75,7 +71,15 @@ impl Column {
         let field = field.map_err(of_column)?;
         let reader = ValueReader::new(ty, format.as_deref(), zone.as_deref())
             .map_err(|error| of_column(error.into()))?;
-        Ok(Self { table, field, reader })
+        let column = Self { table, field, reader };
+        if let Some(number) = column.default_number()
+            && (!column.ty().is_number() || column.reader.read(number.as_bytes()).is_none())
+        {
+            let (name, ty) = (column.name(), column.spelling());
+            let why = format!("the column '{name}' of type {ty} can't have the default {number}");
+            return Err(why.into());
+        }
+        Ok(column)
     }
 
     /// Its name.
@@ -103,7 +107,9 @@ impl Column {
 
     /// All that decides its values, beside its name.
     pub(crate) fn definition(&self) -> impl Serialize {
-        (&self.table.ty, self.field.name(), self.field.path(), &self.table.format, &self.table.zone)
+        let default = self.default_number().map(|number| format!(" DEFAULT {number}"));
+        let ty = self.table.ty.clone() + &default.unwrap_or_default();
+        (ty, self.field.name(), self.field.path(), &self.table.format, &self.table.zone)
     }
 
     /// Whether every event needs a value.
@@ -114,8 +120,19 @@ impl Column {
 
     /// Whether it has the time of arrival where an event gives it no value.
     #[must_use]
-    pub const fn defaults_to_now(&self) -> bool {
-        matches!(self.table.default, Some(ColumnDefault::Now))
+    pub fn defaults_to_now(&self) -> bool {
+        self.default() == Some(NOW)
+    }
+
+    /// What it has where an event gives it no value, as SQL spells that.
+    #[must_use]
+    pub fn default(&self) -> Option<&str> {
+        self.table.default.as_deref()
+    }
+
+    /// The same if it is a number.
+    pub(crate) fn default_number(&self) -> Option<&str> {
+        self.default().filter(|default| *default != NOW)
     }
 
     /// Its type.
@@ -138,7 +155,10 @@ impl Column {
         buffer: &'v mut Vec<u8>,
     ) -> Option<Value<'v>> {
         let Some(value) = self.field.find(event, Rules::V2).filter(|value| !value.is_null()) else {
-            return Some(Value::Null);
+            let Some(number) = self.default_number() else { return Some(Value::Null) };
+            buffer.clear();
+            buffer.extend_from_slice(number.as_bytes());
+            return reader.read(buffer);
         };
         let text = value.text().map(str::as_bytes).or_else(|| value.spelling());
         if let Some(text) = text.filter(|_| self.ty() != Type::Json) {
@@ -386,6 +406,11 @@ impl Columns {
             let (name, from, to) = (old.name(), old.spelling(), new.spelling());
             if old.field.path() != new.field.path() {
                 return Err(format!("the path of the column '{name}' can't change: add a column"));
+            }
+            if old.default() != new.default() {
+                return Err(format!(
+                    "the default of the column '{name}' can't change: add a column"
+                ));
             }
             if !old.widens_to(new) {
                 let wider = old.digits().map(|(whole, scale)| {

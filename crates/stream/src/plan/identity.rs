@@ -14,10 +14,13 @@ use super::field::{Field, Reading};
 use crate::defect::Defect;
 use crate::row_id::push_segment;
 
-/// Longest id of an event, or part of one, in bytes.
-const ID_BYTES: usize = 256;
 /// Most fields of an id.
 const ID_FIELDS: usize = 8;
+
+/// Longest id of an event, or part of one, in bytes.
+fn id_bytes(rules: Rules) -> usize {
+    if rules >= Rules::V4 { 2 << 10 } else { 256 }
+}
 
 /// Why a stream of rules 1 can't have a key of a plan.
 pub(super) fn needs_upgrade(what: &str) -> String {
@@ -51,6 +54,10 @@ impl EventId {
             if column.defaults_to_now() {
                 let why = "can't be part of an id, because a retry would get another time";
                 return Err(format!("the column '{name}' has DEFAULT now(), and {why}").into());
+            }
+            if column.default_number().is_some() {
+                let why = "has a DEFAULT, and can't be part of an id";
+                return Err(format!("the column '{name}' {why}").into());
             }
             let reader = match column.ty() {
                 Type::Float | Type::Bool | Type::Decimal(1..) | Type::Numeric(_) | Type::Json => {
@@ -101,6 +108,7 @@ impl EventId {
         buffer: &mut Vec<u8>,
         to: &mut String,
     ) -> Result<(), Defect> {
+        let limit = id_bytes(rules);
         for (at, field) in self.fields.iter().enumerate() {
             let (part, is_last) = (field.find(event, rules), at + 1 == self.fields.len());
             if rules.compares_values()
@@ -112,7 +120,7 @@ impl EventId {
                 continue;
             }
             match part.and_then(Node::plain) {
-                Some(Plain::Text(id)) if (1..=ID_BYTES).contains(&id.len()) => {
+                Some(Plain::Text(id)) if (1..=limit).contains(&id.len()) => {
                     push_segment(to, &canonical(id), is_last);
                 }
                 // Other numbers are floats, and different ids could be read as one.
@@ -121,9 +129,9 @@ impl EventId {
                     let _ = write!(to, "{id}{}", if is_last { "" } else { "/" });
                 }
                 _ if rules == Rules::V1 => {
-                    return Err(Defect::Id { field: field.name().to_owned(), limit: ID_BYTES });
+                    return Err(Defect::Id { field: field.name().to_owned(), limit });
                 }
-                _ => return Err(Defect::IdField { path: field.path().to_vec(), limit: ID_BYTES }),
+                _ => return Err(Defect::IdField { path: field.path().to_vec(), limit }),
             }
         }
         Ok(())

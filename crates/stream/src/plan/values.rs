@@ -94,7 +94,7 @@ impl<'c> Assigner<'c> {
             // In an event, JSON's null is no value.
             let value =
                 if value == Value::Spelled(Type::Json, b"null") { Value::Null } else { value };
-            if value == Value::Null && column.table.required && !column.defaults_to_now() {
+            if value == Value::Null && column.table.required && column.default().is_none() {
                 return Err(ValueError::Null { column: column.name().to_owned() });
             }
             // A key with dots is read before a path.
@@ -112,6 +112,9 @@ impl<'c> Assigner<'c> {
         let (mut document, mut buffer) = (Document::exact(), Vec::new());
         let new = document.read(&event)?;
         for (column, value, ..) in &assigned {
+            if *value == Value::Null && column.default_number().is_some() {
+                continue;
+            }
             let read = column.read(new, &mut buffer);
             if read.is_none_or(|read| read.cell(&mut Vec::new()) != value.cell(&mut Vec::new())) {
                 return Err(ValueError::NotReadBack { column: column.name().to_owned() });

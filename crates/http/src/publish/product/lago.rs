@@ -44,14 +44,11 @@ pub(super) fn is_event(text: &[u8]) -> bool {
         && matches!(serde_json::from_slice(text), Ok(Marks { event: Some(_), specversion: None }))
 }
 
-pub(super) fn event(text: &[u8]) -> Result<Result<Event, Flaw>, Refused> {
-    parse(text, r#"{"event": {…}}"#).map(|LagoRequest { event }| checked(event))
+pub(super) fn event(text: &[u8]) -> Result<&RawValue, Refused> {
+    parse(text, r#"{"event": {…}}"#).map(|LagoRequest { event }| event)
 }
 
-pub(super) fn events(
-    text: &[u8],
-    limits: Limits,
-) -> Result<impl Iterator<Item = Result<Event, Flaw>>, Refused> {
+pub(super) fn events(text: &[u8], limits: Limits) -> Result<Vec<&RawValue>, Refused> {
     let LagoBatchRequest { events } = parse(text, r#"{"events": […]}"#)?;
     let admit = |count| {
         if count <= BATCH_EVENTS {
@@ -60,10 +57,10 @@ pub(super) fn events(
         let message = format!("a batch has at most {BATCH_EVENTS} events: send smaller ones");
         Err(Refused::new(StatusCode::PAYLOAD_TOO_LARGE, message))
     };
-    Ok(elements(events, admit)?.into_iter().map(checked))
+    elements(events, admit)
 }
 
-fn checked(json: &RawValue) -> Result<Event, Flaw> {
+pub(super) fn checked(json: &RawValue) -> Result<Event, Flaw> {
     let mut event = Event::of(json)?;
     event.require(&["transaction_id", "external_subscription_id", "code"])?;
     event.check_object("properties")?;

@@ -15,19 +15,15 @@ const ENCODED: &str = "data_base64";
 const ZERO_TIME_MS: i64 = -62_135_596_800_000;
 
 /// The events of a body.
-pub(super) fn events(
-    text: &[u8],
-    limits: Limits,
-) -> Result<impl Iterator<Item = Result<Event, Flaw>>, Refused> {
+pub(super) fn events(text: &[u8], limits: Limits) -> Result<Vec<&RawValue>, Refused> {
     let body: &RawValue = parse(text, "a CloudEvent or an array of them in JSON")?;
-    let all = match body.get().starts_with('[') {
-        true => elements(body, |count| limits.check_events(count))?,
-        false => vec![body],
-    };
-    Ok(all.into_iter().map(checked))
+    match body.get().starts_with('[') {
+        true => elements(body, |count| limits.check_events(count)),
+        false => Ok(vec![body]),
+    }
 }
 
-fn checked(json: &RawValue) -> Result<Event, Flaw> {
+pub(super) fn checked(json: &RawValue) -> Result<Event, Flaw> {
     let mut event = Event::of(json)?;
     event.require(&["id", "source", "type", "subject"])?;
     // OpenMeter's description gives it a default.

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
-use cortado_stream::time_text;
+use cortado_protocol::Rules;
+use cortado_stream::{StreamPlan, time_text};
 use percent_encoding::percent_decode;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -20,8 +21,18 @@ const PARAMETERS: [&str; 4] = ["event_name", "identifier", "payload", "timestamp
 /// It asks for related objects in the answer, and a meter event has none.
 const EXPAND: &str = "expand";
 
+/// The field for the connected account on whose behalf an event is sent.
+const ACCOUNT: &str = "account";
+
+/// What the headers `Idempotency-Key` and `Stripe-Account` say.
+#[derive(Clone, Copy)]
+pub(in crate::publish) struct Sender<'s> {
+    pub(in crate::publish) key: Option<&'s Key>,
+    pub(in crate::publish) account: Option<&'s str>,
+}
+
 /// The event of a form such as `event_name=tokens&payload[value]=25`.
-pub(super) fn of_form(text: &[u8], key: Option<&Key>) -> Result<Event, Flaw> {
+pub(super) fn of_form(text: &[u8], plan: &StreamPlan, sender: Sender<'_>) -> Result<Event, Flaw> {
     check_size(text.len())?;
     let (mut event, mut payload) = (Event::default(), BTreeMap::new());
     for pair in text.trim_ascii().split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
@@ -53,7 +64,7 @@ pub(super) fn of_form(text: &[u8], key: Option<&Key>) -> Result<Event, Flaw> {
     if !payload.is_empty() {
         event.set("payload", &payload);
     }
-    checked(event, key)
+    checked(event, plan, sender)
 }
 
 /// A name or a value of a form. Bytes that are no UTF-8 are refused: replacing them could merge two ids.
@@ -63,12 +74,17 @@ fn decoded(text: &[u8]) -> Result<String, Flaw> {
     text.map(String::from).map_err(|_| Flaw::new("the form is not percent-encoded UTF-8"))
 }
 
-pub(super) fn of_json(text: &[u8], key: Option<&Key>) -> Result<Result<Event, Flaw>, Refused> {
-    Ok(Event::of(parse(text, "a meter event in JSON")?).and_then(|event| checked(event, key)))
+pub(super) fn of_json(
+    text: &[u8],
+    plan: &StreamPlan,
+    sender: Sender<'_>,
+) -> Result<Result<Event, Flaw>, Refused> {
+    Ok(Event::of(parse(text, "a meter event in JSON")?)
+        .and_then(|event| checked(event, plan, sender)))
 }
 
 /// Stripe's clients repeat a request with the same `Idempotency-Key`, so an event without an identifier gets one from that.
-fn checked(mut event: Event, key: Option<&Key>) -> Result<Event, Flaw> {
+fn checked(mut event: Event, plan: &StreamPlan, sender: Sender<'_>) -> Result<Event, Flaw> {
     event.remove(EXPAND);
     if let Some(name) = event.names().find(|name| !PARAMETERS.contains(name)) {
         let (name, known) = (format!("{name:.80}"), PARAMETERS.join(", "));
@@ -77,11 +93,19 @@ fn checked(mut event: Event, key: Option<&Key>) -> Result<Event, Flaw> {
             format!("a meter event has no parameter '{name}': expected {known}"),
         ));
     }
+    // An older stream has ids that depend on the whole event and on no account, and a retry must get the same one.
+    let is_as_stripe = plan.rules() >= Rules::V4;
     if event.get("identifier").is_none() {
-        let id = key.map_or_else(Uuid::new_v4, |key| key.id(&event.json()));
-        event.set("identifier", &id.to_string());
+        let of_key = |key: &Key| key.id(&if is_as_stripe { String::new() } else { event.json() });
+        event.set("identifier", &sender.key.map_or_else(Uuid::new_v4, of_key).to_string());
     }
     event.require(&["event_name", "identifier"])?;
+    if let Some(account) = sender.account {
+        event.set(ACCOUNT, &account);
+        if let Some(own) = event.text("identifier").filter(|_| is_as_stripe) {
+            event.set("identifier", &format!("{account}/{own}"));
+        }
+    }
     event.get("payload").ok_or_else(|| Flaw::at("payload", "'payload' is missing"))?;
     event.check_object("payload")?;
     event.read_timestamp()?;
@@ -129,9 +153,11 @@ fn answer(
     (event, arrival_ms): (&Event, i64),
     time: fn(i64) -> StripeTime,
 ) -> Response {
+    let prefix = event.text(ACCOUNT).map(|account| account + "/").unwrap_or_default();
+    let as_sent = |stored: String| stored.strip_prefix(&prefix).unwrap_or(&stored).to_owned();
     let answer = MeterEvent {
         object,
-        identifier: event.text("identifier"),
+        identifier: event.text("identifier").map(as_sent),
         event_name: event.text("event_name"),
         payload: event.get("payload"),
         timestamp: time(event.time_or(arrival_ms)),

@@ -89,8 +89,8 @@ async fn validator_of(
         return Ok(validator);
     }
     let (schema, set) = stream.typed_schema(&*port).await?;
-    // Only the newest rules compare the values of keys.
-    if newest_rules(&StreamPort(Arc::clone(&port), job)).await? < Rules::V3 {
+    // The stream must judge the events as this session does.
+    if newest_rules(&StreamPort(Arc::clone(&port), job)).await? < Rules::NEWEST {
         streams::put_schemas(&*port, job, set.saturating_add(1), schema.files).await?;
         return Err(Error::stale());
     }
