@@ -12,7 +12,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cortado_core::PlantedBug;
-use cortado_core::coordinator::Pending;
 use cortado_core::coordinator::{Facts, HandoffMark, Held, Origin, Outbox};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::outbox::{Found, Position, Probe};
@@ -20,8 +19,6 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_stream::Cut;
-
-use crate::previews::Preview;
 
 /// Time after which a query is told what it waits for. Its entry node waits a little longer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
@@ -39,8 +36,6 @@ pub(super) struct Scope {
     /// The times of its events.
     pub(super) times: Range<i64>,
     pub(super) kind: Kind,
-    /// What it is for, if no client waits for it.
-    pub(super) preview: Option<Preview>,
 }
 
 /// What a query gets.
@@ -52,17 +47,10 @@ pub(super) enum Kind {
     Keys,
     /// A snapshot that stays, with the outbox up to this place.
     Pin(Option<Position>),
-    Search(Search),
+    /// Which of some ids are taken, with the outbox up to this place.
+    Search(Vec<Probe>, Option<Position>),
     /// The batches of a publisher from a number on, once the last one that may be acknowledged is here.
     Coverage(Edge, u64),
-}
-
-/// What a transaction wants to know of the ids.
-pub(super) enum Search {
-    /// Which of them are taken, with the outbox up to this place.
-    Ids(Vec<Probe>, Position),
-    /// How many events of a commit do not count.
-    Repeats(Pending),
 }
 
 impl Kind {
@@ -78,9 +66,7 @@ impl Kind {
     fn end(&self) -> Option<Position> {
         match self {
             Self::Keys | Self::Snapshot | Self::Coverage(..) => None,
-            Self::Pin(end) => *end,
-            Self::Search(Search::Ids(_, end)) => Some(*end),
-            Self::Search(Search::Repeats(commit)) => Some(commit.end()),
+            Self::Pin(end) | Self::Search(_, end) => *end,
         }
     }
 }

@@ -423,8 +423,11 @@ impl Read {
     /// What all slots of a search have found.
     fn found(&self) -> Result<Found, ClientError> {
         let all = self.slots.done.values().try_fold(Found::default(), |all, answer| {
-            let Found { taken, repeats } = frame::from_postcard(answer).ok()?;
-            Some(Found { taken: [all.taken, taken].concat(), repeats: all.repeats + repeats })
+            let Found { taken, deleted } = frame::from_postcard(answer).ok()?;
+            Some(Found {
+                taken: [all.taken, taken].concat(),
+                deleted: [all.deleted, deleted].concat(),
+            })
         });
         all.filter(|_| self.slots.open.is_empty())
             .ok_or_else(|| ClientError::unavailable("a slot's ids could not be read: try again"))

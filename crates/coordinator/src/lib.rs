@@ -68,7 +68,6 @@ mod outbox;
 mod pace;
 mod pages;
 mod pins;
-mod previews;
 mod promises;
 mod reading;
 mod refusals;

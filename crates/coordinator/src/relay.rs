@@ -3,7 +3,7 @@
 //! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
 //! view needs no catalog.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,16 +11,15 @@ use cortado_core::coordinator::{Facts, Origin, Outbox, Pending};
 
 use cortado_protocol::client::{BatchOutcome, ClientResponse, ErrorKind};
 
-use cortado_protocol::outbox::{Found, Position, StoredEvents};
+use cortado_protocol::outbox::{Position, StoredEvents};
 use cortado_protocol::part::Wanted;
 use cortado_protocol::peer::{PeerMessage, ShardMessage};
-use cortado_protocol::stream::{Publisher, StreamHeader, StreamResponse};
+use cortado_protocol::stream::{Publisher, StreamHeader};
 use cortado_protocol::{Coverage, JobId, NodeId, frame};
 
 use crate::barrier::PATIENCE;
 use crate::committed::Committed;
 use crate::couriers::{Order, TIMEOUT};
-use crate::previews::Previews;
 use crate::state::State;
 
 /// Most batches on their way: of one commit, and of all.
@@ -29,18 +28,16 @@ const FLIGHTS: (usize, usize) = (4, 32);
 const PAUSE: Duration = Duration::from_millis(200);
 /// After this time without an answer of another node, this one is the courier.
 const COURIER_PATIENCE: Duration = Duration::from_secs(2);
-/// Most sessions that wait, and the commits that are remembered for them.
+/// Most sessions that wait.
 const SESSIONS: usize = 1_024;
 
 /// The batches of one stream that are on their way, and the sessions that wait for them.
 #[derive(Default)]
 pub(super) struct Relay {
     flights: BTreeMap<Position, Flight>,
-    /// The last commits whose batches are on W disks, like all earlier ones.
-    stored: VecDeque<Pending>,
+    stored: Option<Position>,
     waiting: Vec<Waiting>,
     report_at: Duration,
-    pub(super) previews: Previews,
 }
 
 /// A batch whose block is being read, or which is being replicated.
@@ -60,20 +57,13 @@ struct Flight {
 struct Waiting {
     origin: Origin,
     version: u64,
-    /// The part whose repeats it wants to know.
-    part: Option<JobId>,
     since: Duration,
 }
 
 impl Relay {
     /// The place before which all batches are on W disks.
-    pub(super) fn stored(&self) -> Option<Position> {
-        self.stored.back().map(Pending::end)
-    }
-
-    /// The recent commit that has a part.
-    pub(super) fn commit_of(&self, part: JobId) -> Option<Pending> {
-        self.stored.iter().rfind(|commit| commit.events.part == part).copied()
+    pub(super) const fn stored(&self) -> Option<Position> {
+        self.stored
     }
 
     /// Whether the catalog is told of the stream's progress now.
@@ -106,15 +96,9 @@ impl Relay {
     }
 
     /// Answers a session once the commits up to a version are stored. Returns whether there is room for it.
-    pub(super) fn wait(
-        &mut self,
-        since: Duration,
-        origin: Origin,
-        version: u64,
-        part: Option<JobId>,
-    ) -> bool {
+    pub(super) fn wait(&mut self, since: Duration, origin: Origin, version: u64) -> bool {
         let has_room = self.waiting.len() < SESSIONS;
-        self.waiting.extend(has_room.then_some(Waiting { origin, version, part, since }));
+        self.waiting.extend(has_room.then_some(Waiting { origin, version, since }));
         has_room
     }
 
@@ -138,7 +122,7 @@ impl Relay {
                 &Coverage::range(state.read_of(edge).clamp(first, end), end),
             );
             if missing.is_empty() && wanted.is_empty() {
-                self.stored.push_back(*commit);
+                self.stored = Some(commit.end());
                 continue;
             }
             version = version.min(commit.version - 1);
@@ -148,7 +132,6 @@ impl Relay {
                 break;
             }
         }
-        self.stored.drain(..self.stored.len().saturating_sub(SESSIONS));
         self.flights.retain(|at, flight| wanted.get(at) == Some(&flight.commit));
         for (at, commit) in wanted {
             let flight = self.flights.entry(at).or_insert_with(|| Flight::new(commit));
@@ -156,21 +139,13 @@ impl Relay {
                 flight.begin(facts, out, job, at);
             }
         }
-        self.answer(facts, out, job, version);
+        self.answer(facts, out, version);
     }
 
-    fn answer(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, stored: u64) {
+    fn answer(&mut self, facts: &Facts, out: &mut Outbox, stored: u64) {
         let now = facts.now;
-        for Waiting { origin, part, .. } in
-            Vec::from_iter(self.waiting.extract_if(.., |session| session.version <= stored))
-        {
-            let response = match part.and_then(|part| self.commit_of(part)) {
-                Some(commit) if self.previews.rule_out_repeats(facts, job, &commit) => {
-                    ClientResponse::Stream(StreamResponse::Found(Found::default()))
-                }
-                _ => ClientResponse::Accepted,
-            };
-            out.answer(origin, response, Bytes::new());
+        for session in self.waiting.extract_if(.., |session| session.version <= stored) {
+            out.answer(session.origin, ClientResponse::Accepted, Bytes::new());
         }
         for Waiting { origin, .. } in
             Vec::from_iter(self.waiting.extract_if(.., |session| now >= session.since + PATIENCE))

@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Held, Outbox, StreamLog};
+use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientError, ClientResponse};
-use cortado_protocol::outbox::Found;
+use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Coverage, JobId};
 use cortado_stream::{batch_set, slots_of};
 use cortado_views::{FoldRequest, Scope};
 
-use crate::barrier::{Attempt, Kind, Query, Search};
+use crate::barrier::{Attempt, Kind, Query};
 use crate::events::Reads;
 use crate::slot_round::SlotRound;
 use crate::stream::Stream;
@@ -35,7 +35,7 @@ impl Stream {
         let read = Held { ends: self.state.cut(), retired_ms: self.state.gone_before() };
         let mut queries = std::mem::take(&mut self.queries);
         for query in queries.iter_mut() {
-            let Kind::Search(search) = &query.scope.kind else { continue };
+            let Kind::Search(probes, end) = &query.scope.kind else { continue };
             // A checkpoint may have replaced the batches that the slots look for.
             query.attempt.take_if(|attempt| {
                 attempt.outcome.is_none() && attempt.read.retired_ms != read.retired_ms
@@ -47,7 +47,7 @@ impl Stream {
                 && self.state.manifest().is_some()
                 && includes(&read, &query.held)
             {
-                let slots = self.search(facts.jobs[job].stream(), search);
+                let slots = self.search(facts.jobs[job].stream(), probes, *end);
                 query.attempt = reads.search(facts, out, job, slots).map(|id| Attempt {
                     id,
                     read: read.clone(),
@@ -60,21 +60,11 @@ impl Stream {
             query.needs().is_some()
                 && query.attempt.as_ref().is_some_and(|attempt| attempt.outcome.is_some())
         };
-        for Query { origin, scope, attempt, .. } in self.queries.take(has_ended) {
-            match (scope.preview, attempt.and_then(|attempt| attempt.outcome)) {
-                (Some(preview), Some(Ok(found))) if found.taken.is_empty() => {
-                    self.relay.previews.add(preview)
-                }
-                (None, Some(outcome)) => {
-                    let found = outcome.map(StreamResponse::Found);
-                    out.answer(
-                        origin,
-                        found.map_or_else(ClientResponse::Error, ClientResponse::Stream),
-                        Bytes::new(),
-                    );
-                }
-                _ => {}
-            }
+        for Query { origin, attempt, .. } in self.queries.take(has_ended) {
+            let Some(outcome) = attempt.and_then(|attempt| attempt.outcome) else { continue };
+            let found = outcome.map(StreamResponse::Found);
+            let response = found.map_or_else(ClientResponse::Error, ClientResponse::Stream);
+            out.answer(origin, response, Bytes::new());
         }
     }
 
@@ -87,47 +77,21 @@ impl Stream {
     }
 
     /// The work of the slots for a search.
-    fn search(&self, log: &StreamLog, search: &Search) -> SlotRound {
-        let (cut, mut near, mut batches) = (self.state.cut(), BatchSet::new(), BatchSet::new());
-        let mut reach = |first, last| {
-            batch_set::extend(
-                &mut near,
-                &self.state.kept_batches(&self.plan, &self.plan.span_of(first, last), &cut),
-            );
-        };
-        let (slots, scope) = match search {
-            Search::Ids(probes, end) => {
-                let times = BTreeSet::from_iter(probes.iter().map(|probe| probe.at_ms));
-                for close in Vec::from_iter(times)
-                    .chunk_by(|a, b| b.saturating_sub(*a) <= self.plan.reach_ms())
-                {
-                    reach(close[0], close[close.len() - 1]);
-                }
-                (slots_of(probes, self.slots.len()), Scope::Find(probes.clone(), *end))
-            }
-            Search::Repeats(commit) => {
-                commit
-                    .events
-                    .newest_ms
-                    .into_iter()
-                    .for_each(|newest_ms| reach(commit.events.oldest_ms, newest_ms));
-                batches.insert(
-                    commit.start.edge,
-                    Coverage::range(commit.start.number, commit.end().number),
-                );
-                (self.slots, Scope::Repeats)
-            }
-        };
-        batch_set::extend(&mut near, &batches);
-        let near = self.state.mark_mixed_keys(log, &self.plan, near, true);
+    fn search(&self, log: &StreamLog, probes: &[Probe], end: Option<Position>) -> SlotRound {
+        let (cut, mut near) = (self.state.cut(), BatchSet::new());
+        let times = Vec::from_iter(BTreeSet::from_iter(probes.iter().map(|probe| probe.at_ms)));
+        for close in times.chunk_by(|a, b| b.saturating_sub(*a) <= self.plan.reach_ms()) {
+            let span = self.plan.span_of(close[0], close[close.len() - 1]);
+            batch_set::extend(&mut near, &self.state.kept_batches(&self.plan, &span, &cut));
+        }
         let request = FoldRequest {
             cut,
-            batches,
-            near,
-            scope,
+            batches: BatchSet::new(),
+            near: self.state.mark_mixed_keys(log, &self.plan, near, true),
+            scope: Scope::Find(probes.to_vec(), end),
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),
         };
-        SlotRound::views(slots, &request, None)
+        SlotRound::views(slots_of(probes, self.slots.len()), &request, None)
     }
 }

@@ -48,7 +48,7 @@ fn obstacle(
     if !has_begun || state.gone_before() < held.retired_ms {
         return Some("the stream's coordinator has just begun");
     }
-    if matches!(query.scope.kind, Kind::Search(_)) {
+    if matches!(query.scope.kind, Kind::Search(..)) {
         return Some(if query.attempt.is_some() {
             "the ids are being looked up"
         } else {
@@ -108,7 +108,7 @@ impl Stream {
             }
         }
         let overdue = self.queries.take(|query| query.is_overdue(facts.now));
-        for query in overdue.into_iter().filter(|query| query.scope.preview.is_none()) {
+        for query in overdue {
             let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
             let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
                 facts,

@@ -13,9 +13,6 @@ use crate::{Edge, JobId};
 /// Most ids of one [`OutboxRequest::Find`].
 pub const PROBES: usize = crate::limits::EVENTS_PER_BATCH;
 
-/// Most ids of one [`OutboxRequest::Admit`].
-pub const PREVIEWED: usize = 64;
-
 /// The place before a batch of an outbox. A later edge follows all batches of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
@@ -135,8 +132,7 @@ pub struct Probe {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OutboxRequest {
     /// Asks before a commit whether the stream has room for these events, and whether their clock is right.
-    /// If they may repeat and are few, it names all their ids, which the stream looks up while they are committed.
-    Admit(StoredEvents, Vec<Probe>),
+    Admit(StoredEvents),
     /// Waits until the stream has all that was committed up to this version of the catalog, on W disks.
     Await(u64),
     /// Keeps the stream for a moment from reading later commits, so that a list of the catalog can catch up with it.
@@ -162,24 +158,10 @@ pub enum OutboxRequest {
     Find {
         /// The query.
         query: u64,
-        /// Later batches of the outbox are left out.
-        end: Position,
+        /// Later batches of the outbox are left out. A caller that only reads names no place.
+        end: Option<Position>,
         /// The events.
         probes: Vec<Probe>,
-    },
-    /// Asks how many inserted events of a recent commit do not count.
-    Repeats {
-        /// The query.
-        query: u64,
-        /// [`StoredEvents::part`].
-        part: JobId,
-    },
-    /// Like [`OutboxRequest::Await`]. The answer is a [`Found`] if the stream knows that no event of a commit repeats.
-    Settle {
-        /// A version that includes the commit.
-        version: u64,
-        /// [`StoredEvents::part`].
-        part: JobId,
     },
     /// Lets no replacement of a view begin for some seconds, so that a snapshot can copy the views.
     KeepViews {
@@ -195,6 +177,6 @@ pub enum OutboxRequest {
 pub struct Found {
     /// The indexes of the probes whose ids are taken.
     pub taken: Vec<u32>,
-    /// The number of events that do not count.
-    pub repeats: u64,
+    /// Those of them whose events are all deleted.
+    pub deleted: Vec<u32>,
 }

@@ -201,14 +201,13 @@ impl ClientRequest {
                     OutboxRequest::Pause { .. }
                     | OutboxRequest::Pin { .. }
                     | OutboxRequest::Narrow { .. }
+                    | OutboxRequest::Find { end: None, .. }
                     | OutboxRequest::Await(_),
                 ) => Right::Look,
                 StreamRequest::Outbox(
                     OutboxRequest::Admit(..)
                     | OutboxRequest::KeepViews { .. }
-                    | OutboxRequest::Settle { .. }
-                    | OutboxRequest::Find { .. }
-                    | OutboxRequest::Repeats { .. },
+                    | OutboxRequest::Find { .. },
                 ) => Right::Change,
                 StreamRequest::Status
                 | StreamRequest::Schemas

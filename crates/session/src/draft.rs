@@ -53,8 +53,6 @@ impl Draft {
 pub(crate) struct Assumed {
     pub(crate) stream: JobId,
     pub(crate) probe: Probe,
-    /// Whether an answer depends on that. Otherwise only the note about repeated ids does.
-    pub(crate) decides: bool,
 }
 
 /// A transaction that runs on a draft.

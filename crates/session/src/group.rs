@@ -117,10 +117,7 @@ pub(crate) struct Fate {
 /// Only the first two may have stored anything.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Outcome {
-    /// So many of its events repeat earlier ones. Several members commit only ids that their leader has found new.
-    Committed {
-        repeats: u64,
-    },
+    Committed,
     Unknown(Diagnostic),
     /// Another transaction has changed or reserved what it has read.
     Conflict,

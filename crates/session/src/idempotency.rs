@@ -3,18 +3,19 @@
 //!
 //! A key is dated by the latest clock that may be right, and expires by the earliest one. So no wrong clock shortens its day.
 
+mod answers;
 mod marks;
 mod restoring;
 mod table;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, quoted};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
-use serde_json::{Value, json};
+use serde_json::json;
 
+pub(crate) use self::answers::Answers;
 use self::marks::{UNDONE, mark};
 pub use self::restoring::SavedKeys;
 pub(crate) use self::restoring::restore_keys;
@@ -22,13 +23,11 @@ pub use self::table::TABLE;
 use self::table::keys_of;
 use crate::tables::Table;
 use crate::work::work_of;
-use crate::{Answer, Event, Run, StatementContext};
+use crate::{Event, Run, StatementContext};
 
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// Most bytes of a key.
 const KEY_BYTES: usize = 255;
-/// The answers of so many of a transaction's last changes are kept.
-const ANSWERS: usize = 1_000;
 
 /// Checks before a script begins that its key can keep its promise.
 pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
@@ -49,12 +48,12 @@ pub(crate) fn check_repeatable(cx: StatementContext<'_>) -> Result<(), Error> {
         let message = "an idempotency key covers rows, events, tables and plain views; send other statements about streams without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    let is_forgotten = |statement: &Statement| {
-        statement.is_change() && statement.has_rows()
-            || matches!(statement, Statement::CreateTable(new) if new.temporary.is_some())
-    };
-    if statements.iter().any(is_forgotten) {
-        let message = "an idempotency key keeps no rows of RETURNING and no temporary table; send these statements without one";
+    if statements
+        .iter()
+        .any(|next| matches!(next, Statement::CreateTable(new) if new.temporary.is_some()))
+    {
+        let message =
+            "an idempotency key keeps no temporary table; send these statements without one";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
     Ok(())
@@ -75,10 +74,7 @@ async fn keyed_request(run: &mut Run<'_>) -> Result<Option<([String; 2], Table)>
 }
 
 /// The answers of the transaction that begins with this statement, if it is committed already.
-pub(crate) async fn recall(
-    run: &mut Run<'_>,
-    at: usize,
-) -> Result<Option<BTreeMap<usize, Answer>>, Error> {
+pub(crate) async fn recall(run: &mut Run<'_>, at: usize) -> Result<Option<Answers>, Error> {
     let Some(([id, script], table)) = keyed_request(run).await? else { return Ok(None) };
     let kept = kept_of(run, &table).await?;
     let query = Query::generated(format!(
@@ -102,26 +98,17 @@ pub(crate) async fn recall(
         ));
     }
     run.txn.await_earlier_commit().await?;
-    run.cx.note("an earlier request with this idempotency key has made the change; its files are not read again, and \
-         queries see the tables as they are now");
+    run.cx.note("an earlier request with this idempotency key has made the change; its transaction gives the same \
+         answers, and reads no file again");
     job.parse().into_iter().for_each(|job| run.cx.listener.tell(Event::Submitted(job)));
-    serde_json::from_str(answers).map(Some).map_err(|why| {
-        Error::incomplete(format!("the change was made, but its answer can't be read: {why}"))
-    })
+    Answers::of_text(answers).map(Some)
 }
 
 /// Adds the key to the transaction. Of two that add the same key at once, one begins again and recalls the other.
-pub(crate) async fn remember(
-    run: &mut Run<'_>,
-    at: usize,
-    answers: Vec<(usize, Value)>,
-) -> Result<(), Error> {
-    let Some(([id, script], mut table)) = keyed_request(run).await?.filter(|_| !answers.is_empty())
-    else {
-        return Ok(());
-    };
-    let answers = BTreeMap::from_iter(answers.into_iter().rev().take(ANSWERS));
-    let answers = json!(answers).to_string().replace('\'', "''");
+pub(crate) async fn remember(run: &mut Run<'_>, at: usize, answers: &Answers) -> Result<(), Error> {
+    let Some(answers) = answers.to_text()? else { return Ok(()) };
+    let Some(([id, script], mut table)) = keyed_request(run).await? else { return Ok(()) };
+    let answers = answers.replace('\'', "''");
     let load = run.runner.intake().load.filter(|_| !run.cx.is_in_block);
     let job = load.map(|load| load.job().to_string()).unwrap_or_default();
     let made = run.txn.time().await?.latest_ms / 1_000;

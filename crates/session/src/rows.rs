@@ -102,6 +102,12 @@ impl Rows {
         }
     }
 
+    /// About how many bytes they take.
+    pub(crate) fn bytes(&self) -> Result<usize, Error> {
+        let of_file = || self.path().metadata().map(|file| file.len() as usize);
+        self.bytes_in_memory().map_or_else(of_file, Ok).map_err(|source| self.unreadable(source))
+    }
+
     /// Moves rows that are in memory to a file in `folder`, so that they have a [path](Self::path).
     ///
     /// # Errors

@@ -64,8 +64,6 @@ pub(crate) struct Transaction {
     /// What it has written to each stream, and had before the present statement.
     events: BTreeMap<JobId, NewEvents>,
     visible: BTreeMap<JobId, NewEvents>,
-    /// The events of the last commit that do not count.
-    repeats: u64,
     /// What it knows while it runs on the draft of a group.
     member: Option<Member>,
     /// The group whose commit has its changes.
@@ -105,7 +103,7 @@ struct Sight {
 impl Transaction {
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
         let (kept, blocks, temporary, private, catalog, events) = Default::default();
-        let (visible, repeats, pins, contended, busy, is_restless) = Default::default();
+        let (visible, pins, contended, busy, is_restless) = Default::default();
         Self {
             subject: None,
             sight: Sight::default(),
@@ -115,7 +113,6 @@ impl Transaction {
             joined: None,
             has_stages: false,
             visible,
-            repeats,
             pins,
             contended,
             busy,
@@ -139,8 +136,9 @@ impl Transaction {
         self.now = Reading::now();
     }
 
+    /// The value of `now()`. It has whole milliseconds, like an event's time of arrival.
     pub(crate) const fn now(&self) -> Duration {
-        self.now.shown
+        Duration::from_millis(self.now.shown.as_millis() as u64)
     }
 
     /// The time of the cluster, or that of this process if it has none.

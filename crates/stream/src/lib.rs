@@ -91,7 +91,7 @@ pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Ov
 pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
-pub use search::{count_repeats, find_ids, slots_of};
+pub use search::{find_ids, slots_of};
 pub use summary::{Summary, WindowCount};
 pub use tag::tag;
 pub use texts::{Interned, SharedTexts, Texts};

@@ -6,7 +6,7 @@ use cortado_engine::{FinalError, slot_of};
 use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::{Slot, SlotSet, frame};
 
-use crate::dedup::{Dedup, Outcome, Sighting};
+use crate::dedup::{Dedup, Sighting};
 use crate::event::Facts;
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::Columns;
@@ -25,47 +25,33 @@ pub fn slots_of(probes: &[Probe], slots: usize) -> SlotSet {
 pub fn find_ids(
     columns: &Columns,
     probes: &[Probe],
-    end: Position,
+    end: Option<Position>,
     input: &Input<'_>,
     worker: Worker<'_>,
 ) -> Result<Vec<(Slot, Bytes)>, FinalError> {
+    let is_before_end = |other: &&Sighting| {
+        end.is_none_or(|end| Position { edge: other.place.edge, number: other.place.batch } < end)
+    };
     let meets = |probe: &Probe, other: &Sighting| {
         let horizon_ms = columns.horizon_ms(probe.at_ms).unwrap_or(input.horizon_ms);
-        Position { edge: other.place.edge, number: other.place.batch } < end
-            && (-horizon_ms..=other.horizon_ms).contains(&other.at_ms.saturating_sub(probe.at_ms))
+        (-horizon_ms..=other.horizon_ms).contains(&other.at_ms.saturating_sub(probe.at_ms))
     };
     let judge = |found: &mut Found, dedup: &Dedup<'_>| {
-        let taken = (0..)
-            .zip(probes)
-            .filter(|(_, probe)| dedup.sightings(&probe.id).any(|other| meets(probe, other)));
-        taken.for_each(|(at, _)| found.taken.push(at));
+        for (at, probe) in (0..).zip(probes) {
+            let all = || dedup.sightings(&probe.id).filter(is_before_end);
+            let is_deleted = |event: &Sighting| {
+                let mut corrections = all().take_while(|other| !other.is_sent);
+                event.is_tombstone() || corrections.any(|correction| correction.overrules(event))
+            };
+            let mut met = all().filter(|other| meets(probe, other)).peekable();
+            if met.peek().is_some() {
+                found.taken.push(at);
+                found.deleted.extend(met.all(is_deleted).then_some(at));
+            }
+        }
     };
     // With one horizon, a fold would drop the context of ids that have no folded event.
     worker.fold(&Input { has_one_horizon: false, ..*input }, Search { probes, judge: &judge })
-}
-
-/// Counts the inserted events of some batches that an earlier event or correction keeps from counting.
-///
-/// # Errors
-/// If a batch can't be read.
-pub fn count_repeats(
-    input: &Input<'_>,
-    worker: Worker<'_>,
-) -> Result<Vec<(Slot, Bytes)>, FinalError> {
-    let judge = |found: &mut Found, dedup: &Dedup<'_>| {
-        for history in dedup.histories() {
-            let repeats = |event: &&Sighting| {
-                let mut earlier =
-                    history.corrections.iter().filter(|seen| seen.event.place < event.place);
-                earlier.any(|seen| seen.event.overrules(event))
-                    || Outcome::of(event, &history.events[history.original(event)].event)
-                        != Outcome::Counted
-            };
-            let own = history.events.iter().filter(|seen| seen.subject().is_some());
-            found.repeats += own.map(|seen| &seen.event).filter(repeats).count() as u64;
-        }
-    };
-    worker.fold(input, Search { probes: &[], judge: &judge })
 }
 
 struct Search<'s> {

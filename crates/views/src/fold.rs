@@ -13,7 +13,7 @@ use cortado_stream::batch_set::contains;
 use cortado_stream::compaction::pack_events;
 use cortado_stream::{
     Columns, Decoder, Dedup, Delta, Facts, Input, Misfit, Role, Sighting, Sink, StreamPlan, Worker,
-    count_repeats, find_ids,
+    find_ids,
 };
 
 use crate::error::TreeError;
@@ -42,7 +42,6 @@ pub fn fold_views(
         Scope::Find(probes, end) => with_input(plan, columns, request, |input| {
             find_ids(columns, probes, *end, input, worker)
         }),
-        Scope::Repeats => with_input(plan, columns, request, |input| count_repeats(input, worker)),
         Scope::New { .. } | Scope::Panes(_) | Scope::Keys(..) => {
             let all = fold_slots(plan, columns, views, request, worker)?.into_iter();
             Ok(all.map(|(slot, folded)| (slot, folded.encode())).collect())
@@ -87,7 +86,7 @@ fn with_input<T>(
     let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
-            Scope::New { .. } | Scope::Compact(_) | Scope::Find(..) | Scope::Repeats => true,
+            Scope::New { .. } | Scope::Compact(_) | Scope::Find(..) => true,
             Scope::Panes(panes) | Scope::Keys(panes, _) => {
                 panes.contains(&plan.window_start(event.at_ms))
             }

@@ -61,9 +61,7 @@ pub enum Scope {
     /// All events. The answer has them as blocks, and no views.
     Compact(PartTerms),
     /// No events: the ids of these new ones are looked up, before a place of the outbox.
-    Find(Vec<Probe>, Position),
-    /// All of them, and those that do not count are counted.
-    Repeats,
+    Find(Vec<Probe>, Option<Position>),
     /// Like [`Scope::Panes`], but the views that are listed have only the states of these keys, and no failures.
     Keys(BTreeSet<i64>, KeysByView),
     /// The events at these places. The answer is only their [`KeysByView`].

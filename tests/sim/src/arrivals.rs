@@ -39,7 +39,10 @@ pub(crate) fn repeater(nodes: usize) -> Hosted {
             for id in 0..EVENTS {
                 let (n, before) = (1 << id, time_text(now_ms()));
                 if (id + round) % 2 == 0 {
-                    sql(&format!("INSERT INTO calls (id, n) VALUES ({id}, {n})")).await?;
+                    sql(&format!(
+                        "INSERT INTO calls (id, n) VALUES ({id}, {n}) ON CONFLICT DO NOTHING"
+                    ))
+                    .await?;
                 } else {
                     let line = format!(r#"{{"id":{id},"n":{n}}}"#);
                     let posted = machine.insist(&line, |_| false, || post(&machine, nodes, &line));

@@ -79,12 +79,7 @@ fn only_the_callers_that_repeat_an_id_hear_of_it(cluster: Cluster) {
         let insert = |n| {
             let id = format!("{}-{n}", caller % 9);
             let answer = own.query(&format!("INSERT INTO usage VALUES {}", row(&id, 1)));
-            assert_eq!(answer.error, None);
-            answer
-                .notices
-                .iter()
-                .any(|text| text.starts_with("1 of these rows do not count"))
-                .then_some(id)
+            answer.error.inspect(|(code, _)| assert_eq!(code, "23505")).map(|_| id)
         };
         (0..10).filter_map(insert).collect()
     });

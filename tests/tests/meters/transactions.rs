@@ -18,7 +18,9 @@ tests::share_cluster!(
         an_upsert_changes_one_event_and_counts_no_retired_one_again,
         a_statement_on_a_stream_happens_once_under_an_idempotency_key,
         snapshots_and_replacements_succeed_beside_refreshes,
-        a_small_insert_tells_of_each_kind_of_repeat,
+        an_insert_fails_for_each_kind_of_repeat_and_brings_a_deleted_key_back,
+        a_transaction_of_an_insert_and_a_debit_debits_once,
+        a_repeat_under_a_key_gets_the_rows_of_the_first_request,
         a_snapshot_has_the_row_that_came_before_an_event
     ]
 );
@@ -256,16 +258,81 @@ fn snapshots_and_replacements_succeed_beside_refreshes(cluster: Cluster) {
     assert_eq!(meter.csv("FROM spent"), ["acme,5000"]);
 }
 
-fn a_small_insert_tells_of_each_kind_of_repeat(cluster: Cluster) {
+fn an_insert_fails_for_each_kind_of_repeat_and_brings_a_deleted_key_back(cluster: Cluster) {
     let meter = Meter::on(cluster, &SCHEMA);
     meter.post(&[event("posted", "10:00", 1)]);
-    let insert = |ids: [&str; 2]| {
-        meter.sql(&format!("INSERT INTO usage VALUES {}", ids.map(|id| row(id, 1)).join(",")))
+    let text = |ids: &[&str], cost| {
+        format!(
+            "INSERT INTO usage VALUES {}",
+            Vec::from_iter(ids.iter().map(|id| row(id, cost))).join(",")
+        )
     };
-    let rivals = [(); 4].map(|()| insert(["a", "b"]).spawn()).map(|rival| rival.wait().ok());
-    assert_eq!(rivals.iter().filter(|ran| ran.stderr.contains("2 of these rows")).count(), 3);
-    meter.csv("DELETE FROM usage WHERE id = 'b'");
-    for ids in [["posted", "c"], ["a", "d"], ["b", "e"], ["f", "f"]] {
-        insert(ids).run().exits(0, &["1 of these rows do not count"]);
+    let rivals =
+        [(); 4].map(|()| meter.sql(&text(&["a", "b"], 1)).spawn()).map(|rival| rival.wait());
+    assert_eq!(
+        rivals.iter().filter(|ran| ran.stderr.contains("an event with this key")).count(),
+        3
+    );
+    for ids in [["posted", "c"], ["d", "a"], ["f", "f"]] {
+        let answer = meter.ask(&text(&ids, 1));
+        assert!(answer.body.contains("23505"), "{}", answer.body);
     }
+    meter.csv("DELETE FROM usage WHERE id = 'b'");
+    let skipping = text(&["posted", "a", "b", "c", "c"], 10) + " ON CONFLICT DO NOTHING";
+    meter.sql(&skipping).run().exits(0, &["inserted 1 row"]);
+    assert_eq!(meter.csv("FROM spent"), ["acme,12"]);
+    meter.csv(&text(&["b"], 100));
+    meter.csv(&format!(
+        "BEGIN; DELETE FROM usage WHERE id = 'posted'; {}; COMMIT",
+        text(&["posted"], 1_000)
+    ));
+    meter.post(&[event("posted", "10:00", 1), event("b", "10:01", 1)]);
+    assert_eq!(meter.csv("FROM spent"), ["acme,1111"]);
+    assert_eq!(meter.csv("SELECT sum(cost) FROM usage"), ["1111"]);
+    meter.events(&["check"]);
+}
+
+fn a_transaction_of_an_insert_and_a_debit_debits_once(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA);
+    let debit = format!(
+        "BEGIN; INSERT INTO usage VALUES {}; UPDATE credits SET balance = balance - 30; COMMIT",
+        row("a", 30)
+    );
+    assert_eq!([(); 3].map(|()| meter.ask(&debit).body.contains("23505")), [false, true, true]);
+    assert_eq!(meter.csv("SELECT balance, cost FROM credits, spent"), ["70,30"]);
+
+    meter.csv("CREATE STREAM calls (id text PRIMARY KEY, time timestamptz DEFAULT now())");
+    let is_now = "BEGIN; SELECT count(*) FROM usage; INSERT INTO calls (id) VALUES ('a') RETURNING time = now(); COMMIT";
+    assert_eq!(meter.rows(is_now), json!([[true]]));
+}
+
+fn a_repeat_under_a_key_gets_the_rows_of_the_first_request(cluster: Cluster) {
+    let meter =
+        Meter::on(cluster, &["CREATE TABLE invoices (number bigserial PRIMARY KEY, who text)"]);
+    let send = |key, sql: &str| meter.send_with("POST", "sql", ("Idempotency-Key", key), sql);
+    let scripts = [
+        (
+            "1",
+            "INSERT INTO invoices (who) VALUES ('o''hara') RETURNING number, who, NULL AS no",
+            json!([[1, "o'hara", null]]),
+        ),
+        (
+            "2",
+            "BEGIN; INSERT INTO invoices (who) VALUES ('bob'); SELECT lastval(); COMMIT",
+            json!([[2]]),
+        ),
+        (
+            "3",
+            "BEGIN; INSERT INTO invoices (who) VALUES ('cy'); SELECT count(*) FROM invoices; COMMIT",
+            json!([[3]]),
+        ),
+    ];
+    for (key, script, rows) in scripts.iter().chain(&scripts) {
+        assert_eq!(send(key, script).json()["rows"], *rows, "{script}");
+    }
+    meter.csv("INSERT INTO invoices (who) VALUES ('later')");
+    assert_eq!(send("3", scripts[2].1).json()["rows"], json!([[3]]));
+    let many = "INSERT INTO invoices (who) SELECT repeat('x', 1000) FROM generate_series(1, 300) RETURNING who";
+    assert!(send("4", many).body.contains("at most 256 KiB"));
+    assert_eq!(meter.csv("SELECT count(*) FROM invoices"), ["4"]);
 }

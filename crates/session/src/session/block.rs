@@ -1,6 +1,5 @@
 //! The statements since `BEGIN`: their savepoints, and what lets them run again after a conflict.
 
-use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::io::BufRead;
 
@@ -10,6 +9,7 @@ use cortado_sdk::Error;
 use serde_json::{Value, json};
 
 use crate::draft::Saved;
+use crate::idempotency::Answers;
 use crate::input::Input;
 use crate::runner::effects::Performed;
 use crate::runner::{Intake, Runner};
@@ -38,8 +38,9 @@ pub(super) struct Block {
     ran: Vec<Ran>,
     /// About their size.
     ran_bytes: usize,
-    /// The answers that it has had before, under the same idempotency key.
-    recalled: Option<BTreeMap<usize, Answer>>,
+    /// What its idempotency key is to keep, and what that has kept of an earlier request.
+    pub(super) answers: Answers,
+    recalled: Option<Answers>,
 }
 
 /// The state of a session at `SAVEPOINT`.
@@ -67,7 +68,7 @@ impl Block {
     pub(super) fn new(
         cx: StatementContext<'_>,
         is_read_only: bool,
-        recalled: Option<BTreeMap<usize, Answer>>,
+        recalled: Option<Answers>,
     ) -> Self {
         let variables = cx.env.variables.clone();
         Self { is_read_only, at: cx.at, recalled, variables, ..Self::default() }
@@ -122,12 +123,6 @@ impl Block {
         self.has_failed && self.savepoints.is_empty()
     }
 
-    /// The answers of its changes, by their places.
-    pub(super) fn answers(&self) -> Vec<(usize, Value)> {
-        let changes = self.ran.iter().filter(|ran| ran.script.statements()[ran.at].is_change());
-        changes.map(|ran| (ran.at, ran.answer.clone())).collect()
-    }
-
     /// Checks that a statement may run, and returns its answer if it has had one under the same idempotency key. The
     /// block counts as failed until [`Block::record`], since the caller may give the statement up.
     pub(super) fn admit(
@@ -155,8 +150,7 @@ impl Block {
         if statement.is_change() && (self.is_read_only || cx.env.variables.is_read_only()) {
             return Err(Error::coded(SqlState::READ_ONLY, "this transaction is READ ONLY"));
         }
-        let answers = self.recalled.as_mut().filter(|_| statement.is_change());
-        Ok(answers.map(|answers| answers.remove(&cx.at).unwrap_or(Answer::Unchanged)))
+        self.recalled.as_mut().map_or(Ok(None), |answers| answers.take(cx))
     }
 
     /// Takes note of a statement that has ended well.
@@ -166,7 +160,8 @@ impl Block {
         runner: &Runner,
         answer: &Answer,
     ) -> Result<(), Error> {
-        if !self.is_unrepeatable || cx.env.idempotency_key.is_some() {
+        self.answers.add(cx, answer)?;
+        if !self.is_unrepeatable {
             self.ran.push(Ran {
                 script: cx.script.clone(),
                 at: cx.at,

@@ -188,7 +188,7 @@ impl Session {
         let outcome = fate.outcome().await;
         self.txn.leave_group(&outcome);
         Ok(match outcome {
-            Outcome::Committed { .. } => Next::Answer(answer, crowded),
+            Outcome::Committed => Next::Answer(answer, crowded),
             Outcome::Unknown(why) => return Err(Error::Unreachable(why)),
             Outcome::Conflict => Next::Retry(keys),
             Outcome::Again(taken) if ids.is_disjoint(&taken) => Next::Again,

@@ -11,7 +11,7 @@ use futures_util::future::OptionFuture;
 
 use super::block::{Block, fingerprint};
 use super::{Call, Session};
-use crate::idempotency::{check_repeatable, recall, remember};
+use crate::idempotency::{Answers, check_repeatable, recall, remember};
 use crate::remote::catalog::unknown_outcome;
 use crate::runner::Intake;
 use crate::statements::tables::compaction::compact_crowded;
@@ -146,7 +146,6 @@ impl Session {
     }
 
     pub(super) async fn after_commit(&mut self, call: Call<'_>, crowded: Vec<JobId>) {
-        self.txn.take_note().iter().for_each(|note| call.listener.tell(Event::Note(note)));
         compact_crowded(&mut self.lend(call), crowded).await;
     }
 
@@ -160,12 +159,14 @@ impl Session {
         if !is_change {
             return Ok((self.run(call).await?, Vec::new()));
         }
-        if let Some(mut answers) = recall(&mut self.lend(call), call.at).await? {
-            return Ok((answers.remove(&call.at).unwrap_or(Answer::Unchanged), Vec::new()));
-        }
-        let answer = self.run(call).await?;
         let run = &mut self.lend(call);
-        remember(run, call.at, vec![(call.at, fingerprint(&answer)?)]).await?;
+        if let Some(mut answers) = recall(run, call.at).await? {
+            return Ok((answers.take(run.cx)?.unwrap_or(Answer::Unchanged), Vec::new()));
+        }
+        let (answer, mut answers) = (self.run(call).await?, Answers::default());
+        let run = &mut self.lend(call);
+        answers.add(run.cx, &answer)?;
+        remember(run, call.at, &answers).await?;
         Ok((answer, run.commit_alone().await?))
     }
 
@@ -286,15 +287,18 @@ impl Session {
         replays: bool,
     ) -> Result<Option<Vec<JobId>>, Error> {
         let run = &mut self.lend(call);
-        // The block may have moved to a moment that has its key.
-        if block.is_recalled() || recall(run, block.at).await?.is_some() {
+        if block.is_recalled() {
             return Ok(Some(Vec::new()));
+        }
+        // The block may have moved to a moment that has its key. Its caller must have seen the rows of that request.
+        if let Some(first) = recall(run, block.at).await? {
+            return Ok(first.has_rows_of(&block.answers).then(Vec::new));
         }
         if replays && !self.replay(block).await? {
             return Ok(None);
         }
         self.check_deferred(call).await?;
-        remember(&mut self.lend(call), block.at, block.answers()).await?;
+        remember(&mut self.lend(call), block.at, &block.answers).await?;
         self.txn.commit().await.map(Some)
     }
 

@@ -19,15 +19,15 @@ use cortado_stream::{
 use crate::Rows;
 use crate::views::named::StreamSchema;
 
-/// Most events of a transaction that looks ids up.
-pub(crate) const INDEXED: u64 = 200_000;
+/// Most events of a transaction that inserts keys into a stream. Each takes about 70 bytes of memory.
+pub(crate) const INDEXED: u64 = 10_000_000;
 /// Fewer bytes of rows take less time than the way to another thread.
 const FEW_BYTES: usize = 4 << 10;
 
 /// The error for more than [`INDEXED`] events.
 pub(crate) fn too_many() -> Error {
     let message = format!(
-        "a transaction that looks keys up takes at most {INDEXED} events of a stream; insert fewer at once, or leave RETURNING out"
+        "a transaction inserts at most {INDEXED} keys into a stream; insert fewer at once, or use `cortado events publish`"
     );
     Error::coded(SqlState::LIMIT, message)
 }
@@ -49,7 +49,7 @@ pub(crate) enum Form {
 /// What a line does to the events with its id.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// It counts unless an earlier event has the id.
+    /// It has no key, so its place is its id.
     Inserts,
     /// It is new, and counts whatever was posted or deleted.
     Outranks,
@@ -89,7 +89,8 @@ pub(crate) struct Events {
     pub(crate) form: Form,
     /// That of their local times.
     pub(crate) zone: TimeZone,
-    /// When they arrive, in milliseconds since the Unix epoch.
+    /// The `now()` of their transaction, and when they are checked, in milliseconds since the Unix epoch.
+    pub(crate) arrival_ms: i64,
     pub(crate) now_ms: i64,
     /// What a visit has given, if they are few.
     pub(crate) made: Arc<OnceLock<Vec<Event>>>,
@@ -212,12 +213,13 @@ struct Writer<'s> {
     zone: &'s TimeZone,
     /// The places and the types of the values that become instants by that zone, or texts of instants.
     local: Vec<(usize, Type)>,
+    arrival_ms: i64,
     now_ms: i64,
 }
 
 impl<'s> Writer<'s> {
     fn new(
-        Events { validator, form, zone, now_ms, .. }: &'s Events,
+        Events { validator, form, zone, arrival_ms, now_ms, .. }: &'s Events,
         rows: &Rows,
     ) -> Result<Self, Error> {
         let Validator { schema, schemas, .. } = &**validator;
@@ -242,7 +244,8 @@ impl<'s> Writer<'s> {
         arrival.into_iter().for_each(|at| _ = wanted.remove(at));
         let assigner = Assigner::new(&schema.columns, &wanted)
             .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why.message))?;
-        Ok(Self { schema, schemas, form, assigner, arrival, zone, local, now_ms: *now_ms })
+        let (arrival_ms, now_ms) = (*arrival_ms, *now_ms);
+        Ok(Self { schema, schemas, form, assigner, arrival, zone, local, arrival_ms, now_ms })
     }
 
     fn event_in_zone(&self, values: &Values<'_>) -> Result<Event, BadRow> {
@@ -275,7 +278,7 @@ impl<'s> Writer<'s> {
                     .filter(|(at, _)| Some(*at) != self.arrival)
                     .map(|(_, value)| *value);
                 let arrived = self.arrival.and_then(|at| values[at]).map(String::from_utf8_lossy);
-                let at_ms = arrived.map_or(Ok(self.now_ms), |text| {
+                let at_ms = arrived.map_or(Ok(self.arrival_ms), |text| {
                     parse_time(&text)
                         .or_else(|| parse_time(&(text.replacen(' ', "T", 1) + "Z")))
                         .ok_or_else(|| BadRow::NoTime(text.to_string()))

@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex};
 
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::limits::{EVENTS_BATCH_BYTES, EVENTS_PER_BATCH};
-use cortado_protocol::outbox::{PREVIEWED, Probe};
 use cortado_protocol::wide_hash;
 use cortado_sdk::Error;
 use cortado_sdk::publisher::now_ms;
@@ -20,8 +19,15 @@ use super::events::{Effect, Event};
 use super::events::{INDEXED, too_many};
 use crate::{lock, temporary};
 
-/// Most bytes of an id in [`Lines::probes`].
-const PROBED_ID_BYTES: usize = 1 << 10;
+/// A transaction can bring back the keys that it has deleted with its first so many events.
+const TOMBSTONES: u64 = 200_000;
+
+/// What has a key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Taken {
+    ByTombstone,
+    ByEvent,
+}
 
 /// Events as lines. Full batches lie in a temporary file. A clone is a savepoint: lines that are added to it replace the
 /// later ones.
@@ -41,10 +47,6 @@ pub(crate) struct Lines {
     earlier: Vec<(Arc<str>, u64)>,
     /// The kinds of statements that have written the other events.
     statements: BTreeSet<&'static str>,
-    /// Whether some may not count.
-    pub(crate) may_repeat: bool,
-    /// The first ones with short ids.
-    pub(crate) probes: Vec<Probe>,
     /// The hashes of their ids.
     pub(crate) keys: Keys,
     /// The time of the oldest one, and of the newest inserted one, in milliseconds since the Unix epoch.
@@ -52,11 +54,11 @@ pub(crate) struct Lines {
     pub(crate) newest_ms: Option<i64>,
 }
 
-/// The first [`INDEXED`] events. Savepoints share them.
+/// The inserted and the deleted events. Savepoints share them.
 #[derive(Default)]
 struct Ids {
-    /// The number of the first event with each id and time.
-    first: BTreeMap<(u128, i64), u64>,
+    /// By id, time and number.
+    all: BTreeMap<(u128, i64, u64), Taken>,
     events: u64,
 }
 
@@ -101,19 +103,20 @@ impl Lines {
     }
 
     fn note(&mut self, target: &Target, effect: Effect) {
-        if self.events < INDEXED {
-            let mut ids = lock(&self.ids);
-            if std::mem::replace(&mut ids.events, self.events + 1) > self.events {
-                ids.first.retain(|_, number| *number < self.events);
-            }
-            ids.first.entry((wide_hash(target.id.as_bytes()), target.at_ms)).or_insert(self.events);
+        let mut ids = lock(&self.ids);
+        if std::mem::replace(&mut ids.events, self.events + 1) > self.events {
+            ids.all.retain(|(.., number), _| *number < self.events);
         }
-        if self.probes.len() < PREVIEWED && target.id.len() <= PROBED_ID_BYTES {
-            self.probes.push(Probe { id: target.id.clone(), at_ms: target.at_ms });
-        }
+        let taken = match effect {
+            Effect::Outranks if self.events < INDEXED => Some(Taken::ByEvent),
+            Effect::Deletes if self.events < TOMBSTONES => Some(Taken::ByTombstone),
+            _ => None,
+        };
+        let key = (wide_hash(target.id.as_bytes()), target.at_ms, self.events);
+        ids.all.extend(taken.map(|taken| (key, taken)));
+        drop(ids);
         self.keys.extend([key_of(&target.id)]);
         (self.events, self.oldest_ms) = (self.events + 1, self.oldest_ms.min(target.at_ms));
-        self.may_repeat |= effect == Effect::Inserts;
         self.statements.insert(match effect {
             Effect::Inserts | Effect::Outranks => {
                 self.newest_ms = self.newest_ms.max(Some(target.at_ms));
@@ -135,14 +138,20 @@ impl Lines {
         file.write_all_at(payload.as_bytes(), end as u64).map_err(temporary::failed(&self.folder))
     }
 
-    /// Whether an event or a tombstone of these times has an id.
-    pub(crate) fn has(&self, id: &str, times: RangeInclusive<i64>) -> Result<bool, Error> {
+    /// What these lines have left of the events with an id and these times, if they have inserted or deleted one.
+    pub(crate) fn taken(
+        &self,
+        id: &str,
+        times: RangeInclusive<i64>,
+    ) -> Result<Option<Taken>, Error> {
+        if self.events >= INDEXED {
+            return Err(too_many());
+        }
         let (id, ids) = (wide_hash(id.as_bytes()), lock(&self.ids));
-        let has = ids
-            .first
-            .range((id, *times.start())..=(id, *times.end()))
-            .any(|(_, number)| *number < self.events);
-        if self.events <= INDEXED { Ok(has) } else { Err(too_many()) }
+        let all = ids.all.range((id, *times.start(), 0)..=(id, *times.end(), u64::MAX));
+        let own = all.filter(|((.., number), _)| *number < self.events);
+        let last_by_time = BTreeMap::from_iter(own.map(|((_, at_ms, _), taken)| (at_ms, *taken)));
+        Ok(last_by_time.into_values().max())
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -1,6 +1,6 @@
 //! The requests of a transaction to the coordinator of a stream.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use cortado_engine::blocks::pack_text;
 use cortado_engine::sql::SqlState;
@@ -12,7 +12,7 @@ use cortado_protocol::{JobId, client_key};
 use cortado_sdk::{Error, Reply, terms};
 use futures_util::future::try_join_all;
 
-use super::lines::Lines;
+use super::lines::{Lines, Taken};
 use crate::Port;
 
 /// Blocks that are stored at the same time.
@@ -32,10 +32,8 @@ pub(crate) async fn store(
     lines: &Lines,
     events: StoredEvents,
 ) -> Result<(), Error> {
-    let is_previewed = lines.may_repeat && lines.probes.len() as u64 == lines.events;
-    let probes = if is_previewed { lines.probes.clone() } else { Vec::new() };
     let mut requests: Vec<Reply<'_, _>> =
-        vec![port.ask(request(stream, OutboxRequest::Admit(events, probes)))];
+        vec![port.ask(request(stream, OutboxRequest::Admit(events)))];
     let StoredEvents { part, slots, batches, .. } = events;
     for (number, payload) in (0..).zip(lines.payloads()) {
         let (mut payload, is_last) = (payload?, number + 1 == u64::from(batches));
@@ -63,15 +61,9 @@ pub(crate) async fn await_stored(
     stream: JobId,
     version: u64,
 ) -> Result<(), Error> {
-    wait(port, stream, OutboxRequest::Await(version)).await.map(drop)
-}
-
-/// Returns the number of repeats, if the answer has it.
-async fn wait(port: &dyn Port, stream: JobId, wait: OutboxRequest) -> Result<Option<u64>, Error> {
-    match port.ask(request(stream, wait)).await {
-        Ok((ClientResponse::Stream(StreamResponse::Found(found)), _)) => Ok(Some(found.repeats)),
+    match port.ask(request(stream, OutboxRequest::Await(version))).await {
         // A stream that is dropped has no readers.
-        Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
+        Ok(_) | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(()),
         Err(error) => Err(Error::Unreachable(SqlState::OUTCOME_UNKNOWN.with(format!(
             "the transaction is committed, so do not run it again; but its events do not count \
              yet: {error}"
@@ -79,45 +71,25 @@ async fn wait(port: &dyn Port, stream: JobId, wait: OutboxRequest) -> Result<Opt
     }
 }
 
-/// Like [`await_stored`]. Returns how many events of a part do not count, if the stream can say that.
-pub(crate) async fn settle(
-    port: &dyn Port,
-    stream: JobId,
-    version: u64,
-    counted: Option<JobId>,
-) -> Result<u64, Error> {
-    let Some(part) = counted else { return await_stored(port, stream, version).await.map(|()| 0) };
-    if let Some(repeats) = wait(port, stream, OutboxRequest::Settle { version, part }).await? {
-        return Ok(repeats);
-    }
-    let found = search(port, stream, OutboxRequest::Repeats { query: terms::random(), part }).await;
-    Ok(found.map_or(0, |found| found.repeats))
-}
-
-/// The indexes of the probes whose ids the stream has or had, before a place of its outbox.
+/// What the probes with these indexes meet in a stream, before a place of its outbox. The ids of the others are new.
 pub(crate) async fn find(
     port: &dyn Port,
     stream: JobId,
-    end: Position,
+    end: Option<Position>,
     probes: &[Probe],
-) -> Result<BTreeSet<usize>, Error> {
+) -> Result<BTreeMap<usize, Taken>, Error> {
     let longest = probes.iter().map(|probe| probe.id.len()).max().unwrap_or(0);
-    let (mut taken, at_once) = (BTreeSet::new(), (PROBE_BYTES / (longest + 16)).clamp(1, PROBES));
+    let (mut all, at_once) = (BTreeMap::new(), (PROBE_BYTES / (longest + 16)).clamp(1, PROBES));
     for (at, probes) in probes.chunks(at_once).enumerate() {
-        let found = search(
-            port,
-            stream,
-            OutboxRequest::Find { query: terms::random(), end, probes: probes.to_vec() },
-        )
-        .await?;
-        taken.extend(found.taken.into_iter().map(|index| at * at_once + index as usize));
+        let find = OutboxRequest::Find { query: terms::random(), end, probes: probes.to_vec() };
+        let (ClientResponse::Stream(StreamResponse::Found(Found { taken, deleted })), _) =
+            port.ask(request(stream, find)).await?
+        else {
+            return Err(Error::unexpected());
+        };
+        for (indexes, by) in [(taken, Taken::ByEvent), (deleted, Taken::ByTombstone)] {
+            all.extend(indexes.into_iter().map(|index| (at * at_once + index as usize, by)));
+        }
     }
-    Ok(taken)
-}
-
-async fn search(port: &dyn Port, stream: JobId, search: OutboxRequest) -> Result<Found, Error> {
-    match port.ask(request(stream, search)).await? {
-        (ClientResponse::Stream(StreamResponse::Found(found)), _) => Ok(found),
-        _ => Err(Error::unexpected()),
-    }
+    Ok(all)
 }

@@ -92,7 +92,7 @@ impl Transaction {
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
         let ((whole, appended), _) = try_join(self.store(), kept).await?;
         let version = self.remote()?.catalog.commit(whole).await?;
-        self.repeats = settle(&*port, &appended, version).await?;
+        settle(&*port, &appended, version).await?;
         Ok(crowded)
     }
 
@@ -145,16 +145,15 @@ impl Transaction {
     }
 }
 
-/// Waits until every later read sees the events of a commit. Returns how many of them do not count.
+/// Waits until every later read sees the events of a commit.
 pub(super) async fn settle(
     port: &dyn Port,
     appended: &Appended,
     version: u64,
-) -> Result<u64, Error> {
-    let settled = appended.iter().map(|(new, events)| {
-        outbox::settle(port, new.stream.job(), version, new.lines.may_repeat.then_some(events.part))
-    });
-    Ok(try_join_all(settled).await?.into_iter().sum())
+) -> Result<(), Error> {
+    let settled =
+        appended.iter().map(|(new, _)| outbox::await_stored(port, new.stream.job(), version));
+    try_join_all(settled).await.map(drop)
 }
 
 fn parts_of<'o>(objects: impl Iterator<Item = &'o Object>) -> BTreeSet<JobId> {

@@ -1,7 +1,7 @@
 //! The events that a transaction writes to streams. They wait for its commit, and then take the way of the
 //! [outbox](cortado_protocol::outbox).
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::sql::{SqlState, StreamCut};
@@ -16,7 +16,7 @@ use cortado_stream::time_text;
 use tokio::time::Instant;
 
 use super::{LEADER_PAUSE, NewEvents, Transaction};
-use crate::streams::lines::{Lines, key_of};
+use crate::streams::lines::{Lines, Taken, key_of};
 use crate::streams::{self, outbox};
 use crate::views::named::NamedStream;
 
@@ -68,14 +68,14 @@ impl Transaction {
         &mut self,
         stream: &NamedStream,
         probes: &[Probe],
-    ) -> Result<BTreeSet<usize>, Error> {
+    ) -> Result<BTreeMap<usize, Taken>, Error> {
         let (end, _) = self.open_outbox(stream).await?;
-        if self.assume_new(stream.job(), probes, true) {
-            return Ok(BTreeSet::new());
+        if self.assume_new(stream.job(), probes) {
+            return Ok(BTreeMap::new());
         }
         let keys = probes.iter().map(|probe| key_of(&probe.id)).collect();
         self.catalog().await?.read_stream(stream.job(), &keys);
-        outbox::find(&*self.remote()?.port, stream.job(), end, probes).await
+        outbox::find(&*self.remote()?.port, stream.job(), Some(end), probes).await
     }
 
     /// Lets the outbox of a stream take commits. Returns its end at the transaction's version, and the time before which it
@@ -223,17 +223,6 @@ impl Transaction {
             outbox::await_stored(&*self.remote()?.port, stream, version).await?;
         }
         Ok(())
-    }
-
-    /// What the caller should know of the events of the last commit.
-    pub(crate) fn take_note(&mut self) -> Option<String> {
-        let repeats = std::mem::take(&mut self.repeats);
-        (repeats > 0).then(|| {
-            format!(
-                "{repeats} of these rows do not count, because the stream has or had events with \
-                 their keys. ON CONFLICT DO UPDATE replaces such events, also deleted ones"
-            )
-        })
     }
 }
 

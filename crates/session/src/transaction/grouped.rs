@@ -53,8 +53,8 @@ impl Transaction {
     }
 
     /// Returns whether the leader of a group will look these ids up, and make the commit depend on them.
-    pub(crate) fn assume_new(&mut self, stream: JobId, probes: &[Probe], decides: bool) -> bool {
-        let new = probes.iter().cloned().map(|probe| Assumed { stream, probe, decides });
+    pub(crate) fn assume_new(&mut self, stream: JobId, probes: &[Probe]) -> bool {
+        let new = probes.iter().cloned().map(|probe| Assumed { stream, probe });
         self.member.as_mut().map(|member| member.assumed.extend(new)).is_some()
     }
 
@@ -90,7 +90,7 @@ impl Transaction {
 
     /// Whether it depends on some keys of tables or streams.
     pub(crate) fn depends_on(&self, written: &BTreeMap<JobId, Keys>) -> bool {
-        let is_written = |Assumed { stream, probe, .. }: &Assumed| {
+        let is_written = |Assumed { stream, probe }: &Assumed| {
             written
                 .get(stream)
                 .is_some_and(|keys| keys.overlaps(&Keys::from_iter([key_of(&probe.id)])))
@@ -135,14 +135,10 @@ impl Transaction {
     }
 
     /// The leader goes on with the draft of a closed group. Returns the ids to look up.
-    pub(crate) fn take_draft(&mut self, Group { draft, members, .. }: Group) -> Lookups {
-        let Draft { saved: Saved(mut catalog, blocks, mut events), assumed } = draft;
-        // The stream counts the repeated ids of a single member after the commit. Several members commit only new ids.
-        let (is_shared, mut lookups) = (members > 1, Lookups::new());
-        events.values_mut().for_each(|new| new.lines.may_repeat &= !is_shared);
-        for Assumed { stream, probe, .. } in
-            assumed.into_iter().filter(|event| event.decides || is_shared)
-        {
+    pub(crate) fn take_draft(&mut self, Group { draft, .. }: Group) -> Lookups {
+        let Draft { saved: Saved(mut catalog, blocks, events), assumed } = draft;
+        let mut lookups = Lookups::new();
+        for Assumed { stream, probe } in assumed {
             catalog.read_stream(stream, &Keys::from_iter([key_of(&probe.id)]));
             let end = catalog.outbox(stream).next();
             lookups.entry(stream).or_insert((end, Vec::new())).1.push(probe);
@@ -168,7 +164,7 @@ impl Transaction {
         } else if !taken.is_empty() {
             lead.tell(Outcome::Again(Arc::new(taken)));
         } else if !has_changes {
-            lead.tell(Outcome::Committed { repeats: 0 });
+            lead.tell(Outcome::Committed);
         } else if lead.may_send() {
             self.remote()?.catalog.pass_keys_to(&mut catalog);
             tokio::spawn(async move {
@@ -179,7 +175,7 @@ impl Transaction {
                 lead.tell(match decided {
                     Ok((Verdict::Committed, version)) => settle(&*port, &appended, version)
                         .await
-                        .map_or_else(unknown, |repeats| Outcome::Committed { repeats }),
+                        .map_or_else(unknown, |()| Outcome::Committed),
                     Ok((Verdict::Stale | Verdict::Busy, _)) => Outcome::Conflict,
                     Ok((Verdict::Forbidden | Verdict::Full, _)) => Outcome::Refused,
                     Ok((lost @ Verdict::Unknown, _)) => unknown(refusal(lost)),
@@ -193,10 +189,8 @@ impl Transaction {
 
     /// Takes the outcome of its group.
     pub(crate) fn leave_group(&mut self, outcome: &Outcome) {
-        match *outcome {
-            Outcome::Committed { repeats } => self.repeats = repeats,
-            Outcome::Unknown(_) => {}
-            _ => self.joined = None,
+        if !matches!(outcome, Outcome::Committed | Outcome::Unknown(_)) {
+            self.joined = None;
         }
     }
 }
@@ -206,9 +200,10 @@ pub(crate) type Lookups = BTreeMap<JobId, (Option<Position>, Vec<Probe>)>;
 
 async fn taken_ids(port: &dyn Port, lookups: &Lookups) -> Result<BTreeSet<String>, Error> {
     let found = lookups.iter().map(|(stream, (end, probes))| async move {
-        let taken = outbox::find(port, *stream, end.ok_or_else(Error::stale)?, probes).await?;
+        let taken =
+            outbox::find(port, *stream, Some(end.ok_or_else(Error::stale)?), probes).await?;
         taken
-            .into_iter()
+            .into_keys()
             .map(|at| probes.get(at).map(|probe| probe.id.clone()).ok_or_else(Error::unexpected))
             .collect::<Result<Vec<_>, _>>()
     });

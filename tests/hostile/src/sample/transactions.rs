@@ -73,18 +73,16 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         CatalogRequest::Notes(3),
     ];
     [
-        OutboxRequest::Admit(events(), vec![Probe { id: "a".into(), at_ms: -4 }]),
+        OutboxRequest::Admit(events()),
         OutboxRequest::Await(2),
         OutboxRequest::Pause { query: 3 },
         OutboxRequest::Pin { query: 3, end: Some(position()) },
         OutboxRequest::Narrow { snapshot: 4, times: -5..6 },
         OutboxRequest::Find {
             query: 3,
-            end: position(),
+            end: Some(position()),
             probes: vec![Probe { id: "a".into(), at_ms: -4 }],
         },
-        OutboxRequest::Repeats { query: 3, part: events().part },
-        OutboxRequest::Settle { version: 2, part: events().part },
         OutboxRequest::KeepViews { holder: 3, is_over: true },
     ]
     .map(|request| ClientRequest::Stream(JobId(1), StreamRequest::Outbox(request)))
@@ -114,6 +112,6 @@ pub(super) fn responses() -> [ClientResponse; 5] {
         ClientResponse::Notes(NotePage { notes: vec![(3, note())], moved_at: 2 }),
         ClientResponse::Time(cortado_protocol::time::ClusterTime::of(7, [9], 3)),
         ClientResponse::Decided(Verdict::Stale, 2),
-        ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], repeats: 3 })),
+        ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], deleted: vec![2] })),
     ]
 }

@@ -148,6 +148,7 @@ impl ChangedStream {
             results,
             form,
             zone: run.cx.env.variables.zone(),
+            arrival_ms: run.txn.now().as_millis() as i64,
             now_ms: now_ms(),
             made: Arc::default(),
         }
@@ -186,13 +187,12 @@ impl ChangedStream {
         run: &mut Run<'_>,
         answer: impl FnOnce(String, u64) -> Answer,
     ) -> Result<Answer, Error> {
-        let Self { stream, validator, mut lines, earlier, returned, checked_at_ms } = self;
+        let Self { stream, validator, lines, earlier, returned, checked_at_ms } = self;
         let rows = match returned.map(|returned| into_table(run, &stream.name, returned)) {
             Some(table) => returned_rows(run, &table, &table.content.parts, None).await?,
             None => None,
         };
         let answer = rows.unwrap_or_else(|| answer(stream.name.clone(), lines.events - earlier));
-        lines.may_repeat &= !validator.schema.plan.id_fields().is_empty();
         run.txn
             .hold_events(NewEvents { stream, set: validator.set, checked_at_ms, lines })
             .await

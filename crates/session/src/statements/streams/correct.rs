@@ -129,7 +129,7 @@ async fn check_no_retired_twin(
     let probes =
         blocking(move || new.probes(|target| *new.validator.horizon(target).start() < retired_ms))
             .await?;
-    let Some(at) = run.txn.taken_ids(&changed.stream, &probes).await?.pop_first() else {
+    let Some((at, _)) = run.txn.taken_ids(&changed.stream, &probes).await?.pop_first() else {
         return Ok(());
     };
     let time = probes.get(at).map(|probe| time_text(probe.at_ms)).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `INSERT` into a stream. With `RETURNING` it looks its ids up, so that it knows which events are new.
+//! `INSERT` into a stream. It looks its keys up, so that it stores only new events.
 
 use std::sync::Arc;
 
@@ -15,6 +15,7 @@ use crate::input::Input;
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Effect, Events, Form};
 use crate::streams::files::{target_by_name, target_column};
+use crate::streams::lines::Taken;
 use crate::views::named::StreamSchema;
 use crate::{Answer, Kind, Rows, Run, Transaction};
 
@@ -36,11 +37,11 @@ pub(crate) async fn insert_events(
                     "ON CONFLICT takes the primary key, and the stream has none",
                 ));
             }
-            None if has_key && insert.returning.is_some() => {
+            None if has_key => {
                 insert_new(run, changed, events, insert.on_conflict.is_some()).await?
             }
             // Such an event is named by its place, which the later statements of its transaction can't know.
-            None if !has_key && run.cx.is_in_block => {
+            None if run.cx.is_in_block => {
                 let statement = [terms::random(), terms::random()];
                 changed
                     .write(events, move |lines, event| {
@@ -53,9 +54,6 @@ pub(crate) async fn insert_events(
                         Ok(true)
                     })
                     .await?
-            }
-            None if has_key && run.txn.is_in_group() => {
-                insert_in_group(run, changed, events).await?
             }
             None => changed.write(events, |_, _| Ok(true)).await?,
         };
@@ -74,33 +72,21 @@ async fn insert_new(
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
     changed
         .write(events, move |lines, event| {
-            let is_new = !taken.contains(&row)
-                && !lines.has(&event.target.id, validator.horizon(&event.target))?;
+            let own = lines.taken(&event.target.id, validator.horizon(&event.target))?;
+            let taken = own.or(taken.get(&row).copied());
             (row, event.effect) = (row + 1, Effect::Outranks);
-            if is_new || skips {
-                return Ok(is_new);
+            match taken {
+                // So no retry undoes a refund or an erasure.
+                Some(_) if skips => Ok(false),
+                None | Some(Taken::ByTombstone) => Ok(true),
+                Some(Taken::ByEvent) => {
+                    let message = format!(
+                        "row {row}: the stream has an event with this key; nothing was stored. ON CONFLICT DO \
+                         NOTHING skips such rows"
+                    );
+                    Err(Error::coded(SqlState::UNIQUE, message))
+                }
             }
-            let message = format!(
-                "row {row}: the stream has or had an event with this key; nothing was stored. ON \
-                 CONFLICT DO NOTHING skips such rows"
-            );
-            Err(Error::coded(SqlState::UNIQUE, message))
-        })
-        .await
-}
-
-/// A statement with a repeated id leaves its group, so that the note about that id is its own.
-async fn insert_in_group(
-    run: &mut Run<'_>,
-    changed: ChangedStream,
-    events: Events,
-) -> Result<ChangedStream, Error> {
-    let probes = events.clone().work(|events| events.probes(|_| true)).await?;
-    run.txn.assume_new(changed.stream.job(), &probes, false);
-    changed
-        .write(events, |lines, event| match lines.has(&event.target.id, i64::MIN..=i64::MAX)? {
-            true => Err(Error::stale()),
-            false => Ok(true),
         })
         .await
 }

@@ -53,9 +53,9 @@ pub(super) type Events = BTreeMap<i64, Option<i64>>;
 /// What a statement does with its stream. New events are sorted, and have different ids.
 #[derive(Clone, Debug)]
 pub(super) enum OnEvents {
-    /// An id that the stream has or had does not count.
+    /// It fails for an id that the stream has, and brings deleted events back.
     Insert(Vec<Row>),
-    /// The same, and it returns those that count.
+    /// It skips the ids that the stream has or had, and returns the others.
     InsertFresh(Vec<Row>),
     /// It sets the costs, and brings deleted events back.
     Upsert(Vec<Row>),
@@ -108,9 +108,14 @@ impl OnEvents {
                 if new.iter().any(|(id, _)| *id < kept_from) {
                     return Answer::Retired;
                 }
+                let is_taken = |(id, _): &Row| events.get(id).is_some_and(Option::is_some);
+                if matches!(self, Self::Insert(_)) && new.iter().any(is_taken) {
+                    return Answer::KeyTaken;
+                }
                 let mut counted = new.clone();
-                counted
-                    .retain(|(id, _)| matches!(self, Self::Upsert(_)) || !events.contains_key(id));
+                counted.retain(|(id, _)| {
+                    !matches!(self, Self::InsertFresh(_)) || !events.contains_key(id)
+                });
                 events.extend(counted.iter().map(|(id, cost)| (*id, Some(*cost))));
                 if let Self::InsertFresh(_) = self {
                     return Answer::Rows(counted);
