@@ -13,6 +13,7 @@ use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::stream::Place;
 use cortado_report::text_of;
+use cortado_sdk::letters::is_of_invalid;
 use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
 use cortado_sdk::requests;
 use cortado_sdk::upload::PublisherPort;
@@ -70,7 +71,7 @@ impl Replay<'_> {
                     Err(error) => return Err(error),
                 }
             // The dead letter of a replay is also listed at its first place.
-            } else if Letter::is_in(row) && !text_of(row, "publisher").starts_with(REPLAY) {
+            } else if is_of_invalid(row) && !text_of(row, "publisher").starts_with(REPLAY) {
                 match Letter::fetch(cluster, job, row).await? {
                     Some(letter) => letters.push(letter),
                     None => counts.gone += 1,

@@ -11,13 +11,11 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, Row, RowPages, SchemaFile, StoredEvent, StreamRequest,
-    StreamResponse, StreamStatus,
+    Cursor, Place, Publisher, SchemaFile, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
-use cortado_report::object_of;
 use cortado_sdk::streams::{self, NewStream, Started};
-use cortado_sdk::{Requests, requests};
+use cortado_sdk::{Requests, outputs, requests};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
@@ -304,17 +302,7 @@ pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error
     Ok(streams::status(cluster, job).await?)
 }
 
-/// Rows of an output.
-pub struct Rows {
-    /// The rows.
-    pub rows: Vec<Row>,
-    /// The reader's position after them.
-    pub cursor: Cursor,
-    /// Whether no more will come.
-    pub ended: bool,
-    /// Output batches after the cursor that are retired.
-    pub gone: u64,
-}
+pub use cortado_sdk::outputs::Rows;
 
 /// The rows of an output after a cursor; there may be more than are returned.
 ///
@@ -324,22 +312,9 @@ pub async fn rows(
     cluster: &Cluster,
     job: JobId,
     output: &str,
-    mut after: Cursor,
+    after: Cursor,
 ) -> Result<Rows, Error> {
-    let (mut pages, mut all_gone) = (RowPages::default(), 0);
-    loop {
-        let request = StreamRequest::Rows { output: output.to_owned(), after };
-        let (answer, tail) = cluster.request(&ClientRequest::Stream(job, request)).await?;
-        let ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }) = answer else {
-            return Err(unexpected(&answer));
-        };
-        pages.add(rows_of(&tail)?, &cursor);
-        all_gone += gone;
-        if pages.is_whole() {
-            return Ok(Rows { rows: pages.take(), cursor, ended, gone: all_gone });
-        }
-        after = cursor;
-    }
+    Ok(outputs::rows(cluster, job, output, after).await?)
 }
 
 /// The position behind all present rows.
@@ -354,11 +329,6 @@ pub(crate) async fn end_of_rows(cluster: &Cluster, job: JobId) -> Result<Cursor,
     }
 }
 
-fn rows_of(tail: &Bytes) -> Result<Vec<Row>, Error> {
-    frame::from_postcard(tail)
-        .map_err(|error| Error::Unreachable(format!("a node's rows can't be read: {error}")))
-}
-
 /// All present rows of an output, as JSON objects, in the order of their cursors.
 ///
 /// # Errors
@@ -368,15 +338,7 @@ pub async fn all_rows(
     job: JobId,
     output: &str,
 ) -> Result<Vec<serde_json::Map<String, Value>>, Error> {
-    let (mut all, mut cursor) = (Vec::new(), Cursor::default());
-    loop {
-        let answer = rows(cluster, job, output, cursor.clone()).await?;
-        all.extend(answer.rows.iter().filter_map(object_of));
-        if answer.cursor == cursor {
-            return Ok(all);
-        }
-        cursor = answer.cursor;
-    }
+    Ok(outputs::all_rows(cluster, job, output).await?)
 }
 
 /// An event that was not counted: the reason, its place in the event, and the line as it was sent. For a

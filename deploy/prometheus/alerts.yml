@@ -481,14 +481,14 @@ groups:
             publisher; start it again under its name with the same options, and it sends the batch.
 
       - alert: CortadoStreamDeadLetters
-        # 5% of the events of a quarter of an hour, if there were enough of them to say so.
+        # Any new one within a quarter of an hour. A new stream may have some at its first scrape.
         expr: >-
-          sum by (cluster, stream) (delta(cortado_stream_events{outcome="dead"}[15m]))
-            > 0.05 * (sum by (cluster, stream) (delta(cortado_stream_events{outcome="received"}[15m])) > 100)
-        for: 5m
+          max by (cluster, stream) (cortado_stream_events{outcome="dead"})
+            > (max by (cluster, stream) (max_over_time(cortado_stream_events{outcome="dead"}[5m] offset 15m))
+              or 0 * max by (cluster, stream) (cortado_stream_events{outcome="dead"}))
         labels: {severity: warning}
         annotations:
-          summary: 'more than 5% of the events of stream {{ $labels.stream }} are dead letters'
+          summary: 'stream {{ $labels.stream }} has new dead letters, which count nowhere'
           description: >-
             `cortado_stream_dead_letters` has them by class, and `cortado events dead` their reasons. If the schemas are wrong, mend them, run `cortado events
             reload --schemas DIR` and `cortado events dead replay`; otherwise repair the publisher.

@@ -563,19 +563,16 @@ tests:
         eval_time: 6m
         exp_samples: [{labels: '{cluster="bad", stream="events"}', value: 1}]
 
-  # 1% is no alert, and neither are eight of ten events.
+  # The first dead letter is an alert, also in a new stream. Old ones are none.
   - interval: 30s
     input_series:
-      - {series: 'cortado_stream_events{cluster="bad", job="cortado", instance="b", stream="events", outcome="received"}', values: '1000+100x100'}
-      - {series: 'cortado_stream_events{cluster="bad", job="cortado", instance="b", stream="events", outcome="dead"}', values: '10+0x10 20+10x90'}
-      - {series: 'cortado_stream_events{cluster="well", job="cortado", instance="w", stream="events", outcome="received"}', values: '1000+100x100'}
-      - {series: 'cortado_stream_events{cluster="well", job="cortado", instance="w", stream="events", outcome="dead"}', values: '10+1x100'}
-      - {series: 'cortado_stream_events{cluster="well", job="cortado", instance="w", stream="few", outcome="received"}', values: '10+0x30 20+0x70'}
-      - {series: 'cortado_stream_events{cluster="well", job="cortado", instance="w", stream="few", outcome="dead"}', values: '1+0x30 9+0x70'}
+      - {series: 'cortado_stream_events{cluster="bad", job="cortado", instance="b", stream="events", outcome="dead"}', values: '0+0x50 1+0x50'}
+      - {series: 'cortado_stream_events{cluster="new", job="cortado", instance="n", stream="events", outcome="dead"}', values: '1+0x100'}
+      - {series: 'cortado_stream_events{cluster="well", job="cortado", instance="w", stream="events", outcome="dead"}', values: '0+0x100'}
     promql_expr_test:
       - expr: count by (cluster, stream) (ALERTS{alertname="CortadoStreamDeadLetters", alertstate="firing"})
         eval_time: 4m
-        exp_samples: []
+        exp_samples: [{labels: '{cluster="new", stream="events"}', value: 1}]
       - expr: count by (cluster, stream) (ALERTS{alertname="CortadoStreamDeadLetters", alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{cluster="bad", stream="events"}', value: 1}]

@@ -1,10 +1,12 @@
 //! `cortado events dead`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{LateTimes, LetterFilter, Place};
 use cortado_report::text_of;
+use cortado_sdk::letters::{self, Distinct, is_of_invalid, whole};
 use cortado_sdk::streams;
 use cortado_stream::compaction::RowFilter;
 use serde_json::{Map, Value, json};
@@ -12,7 +14,7 @@ use serde_json::{Map, Value, json};
 use super::args::DeadArguments;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::{Counts, new_name};
-use crate::letters::{self, Letter, whole};
+use crate::letters::{Letter, late_rows};
 use crate::replay::Replay;
 use crate::replay::marks::{Marks, REPLAY};
 use crate::{Cluster, Error, history, stream};
@@ -24,9 +26,12 @@ pub(super) async fn list(
     output: Output,
 ) -> Result<(), Error> {
     let job = stream::find(cluster, &list.stream.stream).await?;
-    let mut all = letters::rows(cluster, job, list.reason.as_deref()).await?;
-    let marks = Marks::read(cluster, job, &history::plan(cluster, job).await?).await?;
-    for row in all.iter_mut().filter(|row| Letter::is_in(row)) {
+    let plan = history::plan(cluster, job).await?;
+    let rows = letters::rows(&**cluster, job, list.reason.as_deref()).await?;
+    let distinct = letters::distinct(&**cluster, job, &plan, &rows).await?;
+    let mut all = Vec::from_iter(distinct.into_iter().map(|letter| letter.row));
+    let marks = Marks::read(cluster, job, &plan).await?;
+    for row in all.iter_mut().filter(|row| is_of_invalid(row)) {
         let is_replayed = marks.may_have(row)
             && Letter::fetch(cluster, job, row).await?.is_some_and(|letter| marks.has(&letter));
         row.insert("replayed".into(), is_replayed.into());
@@ -87,8 +92,8 @@ pub(super) async fn replay(
     output: Output,
 ) -> Result<(), Error> {
     let job = stream::find(&cluster, &list.stream.stream).await?;
-    letters::await_rows(&cluster, job).await?;
-    let rows = letters::rows(&cluster, job, list.reason.as_deref()).await?;
+    letters::await_rows(&*cluster, job).await?;
+    let rows = letters::rows(&*cluster, job, list.reason.as_deref()).await?;
     let (publisher, observer) = (&new_name(REPLAY), &Counts::default());
     let counts = Replay { cluster: &cluster, job, publisher, observer }.run(&rows).await?;
     if counts.contested > 0 {
@@ -122,10 +127,21 @@ pub(super) async fn replay(
 pub(super) async fn delete(
     cluster: &Cluster,
     job: JobId,
-    letters: LetterFilter,
+    mut letters: LetterFilter,
     output: Output,
 ) -> Result<(), Error> {
     letters::await_rows(cluster, job).await?;
+    if !letters.ids.is_empty() {
+        let (plan, rows) =
+            (history::plan(cluster, job).await?, letters::rows(cluster, job, None).await?);
+        let named = BTreeSet::from_iter(letters.ids.iter().copied());
+        for Distinct { mut places, .. } in letters::distinct(cluster, job, &plan, &rows).await? {
+            if places.iter().any(|place| named.contains(place)) {
+                places.retain(|place| !named.contains(place));
+                letters.ids.extend(places);
+            }
+        }
+    }
     let acknowledged = late_after_deleting(cluster, job, &letters).await?;
     let outcome = streams::vacuum(cluster, job, letters).await?;
     if let Some(late) = acknowledged {
@@ -151,7 +167,7 @@ async fn late_after_deleting(
     let filter =
         RowFilter { views: None, letters: ids.iter().copied().collect(), text: text.clone() };
     let (mut deleted_ms, mut staying_ms) = (Vec::new(), Vec::new());
-    for (row, at_ms) in letters::late_rows(cluster, job).await? {
+    for (row, at_ms) in late_rows(cluster, job).await? {
         if filter.id_if_named(&row).is_some() { &mut deleted_ms } else { &mut staying_ms }
             .push(at_ms);
     }

@@ -62,6 +62,9 @@ pub(super) fn hide_acknowledged(log: &StreamLog, snapshot: &mut Snapshot) {
     for status in &mut snapshot.views {
         let Some(gaps) = log.views.acknowledged(status.id) else { continue };
         status.failed = status.failed.saturating_sub(gaps.failed);
+        if let Some(all) = snapshot.failed.get_mut(&status.id) {
+            all.retain(|failed| failed.times.start > i64::MIN || failed.events > gaps.failed);
+        }
         status.from_ms.take_if(|from_ms| Some(*from_ms) <= gaps.from_ms);
         let Some(all) = snapshot.unknown.get_mut(&status.id) else { continue };
         all.retain_mut(|unknown| {

@@ -239,6 +239,7 @@ impl Stream {
             views: Vec::new(),
             late: self.state.late_times(&self.plan),
             unknown: BTreeMap::new(),
+            failed: BTreeMap::new(),
             outbox: None,
         }
     }
@@ -279,7 +280,11 @@ impl Stream {
         let counted =
             panes.range(events.times.clone()).map(|(_, pane)| pane.counted.unsigned_abs());
         let unknown = trees.iter().filter(|(_, tree)| !tree.unknown().is_empty());
+        let failed = trees.iter().map(|(view, tree)| {
+            (*view, tree.failed_events(self.plan.pane_ms(), from_ms.unwrap_or(i64::MAX)))
+        });
         let snapshot = Snapshot {
+            failed: failed.filter(|(_, failed)| !failed.is_empty()).collect(),
             counted: counted.sum(),
             views: statuses(log, manifest),
             unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),

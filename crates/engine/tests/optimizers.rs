@@ -75,7 +75,7 @@ fn searched_joins_and_early_groups_give_the_bytes_and_the_failures_of_the_first_
         let (keys, values) = (pick(&KEYS), [pick(&VALUES), pick(&VALUES)].join(", "));
         let query = format!("SELECT {keys} {values} FROM {} GROUP BY ALL", pick(&SOURCES));
         let files = FILES.map(|(name, _)| (format!("{name}.csv"), csv(random)));
-        let plans = [Optimizer::V1, Optimizer::V2].map(|optimizer| plan(&query, optimizer));
+        let plans = [Optimizer::V1, Optimizer::V3].map(|optimizer| plan(&query, optimizer));
         let [first, second] = plans.each_ref().map(|plan| result(plan, &files));
         assert_eq!(first, second, "seed {seed}: {query}");
         let [before, after] =
@@ -126,7 +126,7 @@ fn simpler_unions_and_joins_give_the_bytes_of_the_first_optimizer() {
         ),
     ];
     for (query, part, kept) in cases {
-        let plans = [Optimizer::V1, Optimizer::V2]
+        let plans = [Optimizer::V1, Optimizer::V3]
             .map(|optimizer| plan(&format!("SELECT * {query}"), optimizer));
         let [before, after] =
             plans.each_ref().map(|plan| plan.explain().concat().matches(part).count());

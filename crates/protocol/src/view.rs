@@ -221,7 +221,7 @@ pub enum ViewResponse {
     Views(Vec<ViewStatus>),
     /// The tail is [`ViewSpec::definition`].
     Definition,
-    /// A snapshot. The tail is its whole cut, [`Snapshot::late`] and [`Snapshot::unknown`] (postcard).
+    /// A snapshot. The tail is its whole cut, [`Snapshot::late`], [`Snapshot::unknown`] and [`Snapshot::failed`] (postcard).
     Snapshot(Box<Snapshot>),
     /// The tail has rows, as the engine encodes a page. A page may be empty although another one follows.
     Page {
@@ -309,6 +309,17 @@ pub struct ViewStatus {
     pub error: Option<String>,
 }
 
+/// Some events that a view leaves out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedEvents {
+    /// Their times, in milliseconds since the Unix epoch. Those of retired events begin at `i64::MIN`.
+    pub times: Range<i64>,
+    /// Their number.
+    pub events: u64,
+    /// The hashes of the first keys of their rows, if all are known.
+    pub keys: Option<Vec<u32>>,
+}
+
 /// A stream as of one cut.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
@@ -339,6 +350,9 @@ pub struct Snapshot {
     /// The columns that views can't compute for all rows. They travel in the tail, too.
     #[serde(skip)]
     pub unknown: BTreeMap<ViewId, Vec<UnknownColumns>>,
+    /// The events that views leave out. They travel in the tail, too.
+    #[serde(skip)]
+    pub failed: BTreeMap<ViewId, Vec<FailedEvents>>,
     /// Where the cut ends in the outbox. The reader takes it from the cut.
     #[doc(hidden)]
     #[serde(skip)]

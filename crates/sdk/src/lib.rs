@@ -18,6 +18,8 @@ mod causes;
 mod chunks;
 pub mod clock;
 mod error;
+pub mod letters;
+pub mod outputs;
 mod progress;
 pub mod publisher;
 pub mod repeatable;

@@ -222,7 +222,7 @@ fn check_files(txn: &Transaction, cx: StatementContext<'_>) -> Result<(), Error>
 fn optimizer_for(catalog: &Catalog) -> Optimizer {
     let Catalog { files, stored, streams, views, .. } = catalog;
     let has_rows = !(stored.is_empty() && streams.is_empty() && views.is_empty());
-    if has_rows && files.is_empty() { Optimizer::V2 } else { Optimizer::V1 }
+    if has_rows && files.is_empty() { Optimizer::V3 } else { Optimizer::V1 }
 }
 
 /// The names that mean temporary tables. These hide nothing from the queries that the session makes for itself.

@@ -35,6 +35,9 @@ pub(crate) fn view_name(name: &str) -> &str {
 const HIDDEN_WARNING: &str =
     "a view reads data that may lack rows, or be out of date; a query by the view's owner says why";
 
+const HIDDEN_FAILURE: &str =
+    "a view reads rows that lack events; a query by the view's owner says why";
+
 /// Hosts fetch so many bytes of tables to join them with a smaller view.
 const JOINED_BYTES: u64 = 4 << 20;
 
@@ -201,6 +204,7 @@ impl Sources {
             return Ok(None);
         }
         for (stream, snapshot) in &taken {
+            self.check_whole(stream.job(), snapshot, ranges)?;
             self.set_cut(stream.job(), snapshot);
         }
         self.catalog
@@ -208,6 +212,17 @@ impl Sources {
             .values_mut()
             .try_for_each(|table| txn.add_own_events(table.job, &mut table.cut))?;
         Ok(Some(Read { cuts: taken, pages }))
+    }
+
+    /// Fails if a row that is read of a stream's views lacks an event. A `DELETE` from a view needs only the keys.
+    fn check_whole(&self, job: JobId, snapshot: &Snapshot, ranges: &Ranges) -> Result<(), Error> {
+        for (key, open) in self.views_of(job).filter(|(key, _)| !key.starts_with(KEYS_OF)) {
+            let Some(range) = ranges.keys(key) else { continue };
+            gaps::check_whole(self.name_of(key), open, snapshot, range).map_err(|error| {
+                if self.hides(key) { Error::coded(error.code(), HIDDEN_FAILURE) } else { error }
+            })?;
+        }
+        Ok(())
     }
 
     /// Takes the snapshot of one stream. Returns `None` if the statement has to begin again.

@@ -14,6 +14,8 @@ pub const TABLE_FILE: &str = "table.json";
 pub const INPUT: &str = "#input";
 /// Before the name of a change inside `WITH`, this names the rows that it has changed.
 pub const CHANGED_BY: &str = "\0changed by ";
+/// Before the name of a stream, this is the key of its open dead letters.
+pub const LETTERS_OF: &str = "#letters of ";
 /// How the key of a temporary table begins.
 pub const TEMPORARY: &str = "pg_temp.";
 /// A name that begins like this means no temporary table, and nothing in another schema.
@@ -100,6 +102,8 @@ pub enum Optimizer {
     V1,
     /// It searches the order of joins, and aggregates below them.
     V2,
+    /// A filter on the key of a join reaches both sides.
+    V3,
 }
 
 impl Optimizer {

@@ -32,8 +32,8 @@ pub use self::binder::checks::{BoundCheck, bind_check};
 pub use self::binder::parameters::{convert_values, values_of};
 pub use self::binder::window::function_names;
 pub use self::catalog::{
-    AtSnapshot, CHANGED_BY, Catalog, DATABASE, INPUT, NamedQuery, Optimizer, PUBLIC, Parameter,
-    RESULT_FILE, TABLE_FILE, TEMPORARY,
+    AtSnapshot, CHANGED_BY, Catalog, DATABASE, INPUT, LETTERS_OF, NamedQuery, Optimizer, PUBLIC,
+    Parameter, RESULT_FILE, TABLE_FILE, TEMPORARY,
 };
 pub use self::changes::{
     Assignment, Change, CopyFormat, CopyOptions, Discarded, Insert, NewTable, OnCommit, OnConflict,

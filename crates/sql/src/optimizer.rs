@@ -47,7 +47,7 @@ pub fn optimize(plan: &mut Logical, version: Optimizer) -> Result<(), SqlError> 
         if version >= Optimizer::V2 {
             shift_ranks::apply(relation, scalars);
         }
-        simplify(relation, &needed, scalars, &mut room)?;
+        simplify(relation, &needed, scalars, &mut room, version)?;
         if version >= Optimizer::V2 {
             drop_branches::apply(relation, scalars);
             inner_joins::apply(relation, scalars);
@@ -73,7 +73,7 @@ pub fn optimize(plan: &mut Logical, version: Optimizer) -> Result<(), SqlError> 
 /// Applies only rules that use no estimates: the joins keep their order.
 pub fn optimize_as_written(relation: &mut Relation, scalars: &mut Scalars) -> Result<(), SqlError> {
     let (needed, mut room) = (tree::columns(relation), domain::MOST_COPIED);
-    simplify(relation, &needed, scalars, &mut room)?;
+    simplify(relation, &needed, scalars, &mut room, Optimizer::V1)?;
     join_keys::apply(relation, scalars);
     Ok(())
 }
@@ -84,12 +84,13 @@ fn simplify(
     needed: &Columns,
     scalars: &mut Scalars,
     room: &mut usize,
+    version: Optimizer,
 ) -> Result<(), SqlError> {
     prune_columns::apply(relation, needed, Pass::First, scalars);
     guard_subqueries::apply(relation, scalars);
-    push_filters::apply(relation, scalars);
+    push_filters::apply(relation, scalars, version);
     decorrelate::apply(relation, scalars, room)?;
-    push_filters::apply(relation, scalars);
+    push_filters::apply(relation, scalars, version);
     prune_columns::apply(relation, needed, Pass::Between, scalars);
     check_fuel()
 }

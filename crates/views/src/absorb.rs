@@ -31,7 +31,7 @@ pub struct Absorbed {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Added {
     pub(crate) run: Run,
-    pub(crate) failed: Vec<(i64, u64)>,
+    pub(crate) failed: Vec<(i64, u64, BTreeSet<Option<u32>>)>,
     pub(crate) error: Option<String>,
 }
 
@@ -53,9 +53,11 @@ pub fn absorb(reports: &[Bytes], ids: &[ViewId]) -> Result<Absorbed, TreeError> 
             .for_each(|(pane, change)| *all.counts.entry(pane).or_default() += change);
         all.conflicts.extend(conflicts);
         all.displaced.extend(displaced);
-        for (id, FoldedView { failed, error, .. }) in ids.iter().zip(views) {
+        for (id, FoldedView { failed, mut lacking, error, .. }) in ids.iter().zip(views) {
             let added = all.views.entry(*id).or_default();
-            added.failed.extend(failed);
+            added.failed.extend(failed.into_iter().map(|(pane, events)| {
+                (pane, events, lacking.remove(&pane).unwrap_or_else(|| [None].into()))
+            }));
             added.error = added.error.take().or(error);
         }
     }

@@ -7,7 +7,7 @@ use crate::block::{BlockReader, Record, Single};
 use crate::error::TreeError;
 use crate::run::{Address, Reading, Run};
 use crate::segment::{Block, blocks_of};
-use crate::shard::{KeySet, hash_of};
+use crate::shard::KeySet;
 
 /// Reads a shard's records of one run in order. It reads nothing before the first [`Cursor::seek`].
 pub(crate) struct Cursor<'c> {
@@ -46,7 +46,10 @@ impl<'c> Cursor<'c> {
 
     fn unless_void<'r>(&self, record: Record<'r>) -> Record<'r> {
         let has_key = |keys: &KeySet| {
-            hash_of(self.reading.view.first_key(), record.key)
+            self.reading
+                .view
+                .first_key()
+                .hash_of(record.key)
                 .is_some_and(|hash| keys.contains(&hash))
         };
         let void = self.run.voids.iter().rfind(|void| {

@@ -18,7 +18,7 @@ use cortado_stream::{
 
 use crate::error::TreeError;
 use crate::folded::Partial;
-use crate::shard::{KeySet, KeysByView, hash_of};
+use crate::shard::{KeySet, KeysByView};
 use crate::{FoldRequest, Folded, FoldedView, Scope};
 use changes::{Changes, Effect};
 use partials::Partials;
@@ -69,7 +69,7 @@ fn keys_of(
         }
         let keys = all.entry(*id).or_default();
         Partial::for_each(&of_view.partials, |partial, _| {
-            keys.insert(hash_of(view.first_key(), partial.key).ok_or(TreeError::Malformed)?);
+            keys.insert(view.first_key().hash_of(partial.key).ok_or(TreeError::Malformed)?);
             Ok(())
         })?;
     }
@@ -298,7 +298,7 @@ impl Views<'_> {
                 (self.keys.get(at).copied().flatten(), self.views[at].first_key());
             folder.add(&chunk, &mut |key, pane, state| {
                 if keys.is_none_or(|keys| {
-                    hash_of(first_key, key).is_some_and(|hash| keys.contains(&hash))
+                    first_key.hash_of(key).is_some_and(|hash| keys.contains(&hash))
                 }) {
                     partials.push(key, pane, if adds { state } else { &[] });
                 }
@@ -306,35 +306,45 @@ impl Views<'_> {
             partials.merge_if_grown(self.views[at])?;
             let (failed, error) = folder.take_failed();
             if counts_failures {
+                let has_failed = !failed.is_empty();
                 failed
                     .into_iter()
                     .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);
                 of_view.error = of_view.error.take().or(error);
-                count_misfits(of_view, self.views[at], folder, &misfits);
+                let misfits = count_misfits(of_view, self.views[at], folder, &misfits);
+                if has_failed || !misfits.is_empty() {
+                    let (panes, all) = (chunk.panes(), 0..chunk.len());
+                    for event in all.filter(|event| folder.has_left_out(*event)).chain(misfits) {
+                        let key = folder.first_key_of(&chunk, event);
+                        let hash = key.and_then(|key| first_key.hash_of(&key));
+                        of_view.lacking.entry(panes[event]).or_default().insert(hash);
+                    }
+                }
             }
         }
         Ok(self.scratch.between()?)
     }
 }
 
-/// Counts the events of the last chunk as failed that a view has folded without one of their values.
+/// Counts the events of the last chunk as failed that a view has folded without one of their values, and returns their numbers.
 fn count_misfits(
     folded: &mut FoldedView,
     view: &View,
     folder: &Folder<'_>,
     misfits: &[Misfit<'_>],
-) {
+) -> Vec<usize> {
     let is_lost = |misfit: &&Misfit<'_>| {
         !folder.has_left_out(misfit.event)
             && view.inputs().iter().any(|input| input.name == misfit.column.name())
     };
     let by_event = misfits.chunk_by(|a, b| a.event == b.event);
-    for Misfit { pane, column, .. } in by_event.filter_map(|of_event| of_event.iter().find(is_lost))
-    {
+    let lost = Vec::from_iter(by_event.filter_map(|of_event| of_event.iter().find(is_lost)));
+    for Misfit { pane, column, .. } in &lost {
         *folded.failed.entry(*pane).or_default() += 1;
         folded.error.get_or_insert_with(|| {
             let (name, ty) = (column.name(), column.spelling());
             format!("a stored value of the added column '{name}' is no {ty}, and counts as null")
         });
     }
+    lost.iter().map(|misfit| misfit.event).collect()
 }

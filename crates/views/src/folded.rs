@@ -139,6 +139,9 @@ impl std::ops::AddAssign for Counts {
     }
 }
 
+/// By the start of a pane, the hashes of the first keys of the rows that lack failed events. `None` stands for any key.
+pub type Lacking = BTreeMap<i64, BTreeSet<Option<u32>>>;
+
 /// What the events of a slot add to one view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoldedView {
@@ -146,6 +149,8 @@ pub struct FoldedView {
     pub partials: Bytes,
     /// The events that the view leaves out because an expression fails, by the start of the pane.
     pub failed: BTreeMap<i64, u64>,
+    /// The rows that lack them.
+    pub lacking: Lacking,
     /// Why it fails for one of them.
     pub error: Option<String>,
 }

@@ -20,7 +20,7 @@ use crate::compaction::{Aging, Compaction, Heritage, Legacy};
 use crate::digests::Digests;
 use crate::failure::Failure;
 use crate::folded::{Counts, StatementCounts};
-use crate::manifest_format::{FieldsV24, FieldsV25, Format};
+use crate::manifest_format::{FieldsV24, FieldsV25, FieldsV26, Format};
 use crate::run::{Address, Run};
 use crate::run_format;
 use crate::shard::KeysByView;
@@ -130,9 +130,11 @@ impl Manifest {
         let sharded =
             sharded.map(|(view, tree)| (*view, (tree.sharding, run_format::left_out(&tree.runs))));
         let repaired = self.refolds.front().and_then(|repair| repair.keys.clone());
-        let fields =
+        let v25 =
             FieldsV25 { v24, lineages, shards: self.shards, sharded: sharded.collect(), repaired };
-        Compressed::of(&(self, Format::oldest_for(fields)))
+        let lacking = self.trees.iter().filter(|(_, tree)| !tree.lacking.is_empty());
+        let lacking = lacking.map(|(view, tree)| (*view, tree.lacking.clone())).collect();
+        Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking })))
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -143,11 +145,12 @@ impl Manifest {
         let bytes = packed.bytes()?;
         let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } =
-            Format::decode(rest)?.into_newest();
+        let FieldsV26 { v25, mut lacking } = Format::decode(rest)?.into_newest();
+        let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } = v25;
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
             tree.history = histories.remove(view).unwrap_or_default();
+            tree.lacking = lacking.remove(view).unwrap_or_default();
             tree.lineage = lineages.remove(view).unwrap_or_default();
             let (sharding, runs) = sharded.remove(view).unwrap_or_default();
             tree.sharding = sharding;
@@ -435,11 +438,9 @@ impl Manifest {
             (self.trees[&heritage.old].clone(), self.aging(plan), self.next_stamp());
         let Some(new) = self.trees.get_mut(&view) else { return };
         if heritage.is_whole {
-            (new.runs, new.compactions, new.failed) = Default::default();
+            (new.runs, new.compactions, new.failed, new.lacking) = Default::default();
         }
-        new.failed.extend(
-            old.failed.iter().filter(|(pane, _)| heritage.is_whole || **pane < aging.retired_ms),
-        );
+        new.inherit_failures(&old, |pane| heritage.is_whole || pane < aging.retired_ms);
         (new.from_ms, new.expired_ms, new.error) =
             (old.from_ms, old.expired_ms, new.error.take().or(old.error.clone()));
         let inputs = old.states().chain(new.states()).cloned().collect();

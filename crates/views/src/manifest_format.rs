@@ -1,7 +1,7 @@
 //! The formats of a stored manifest, by the protocol that brought them.
 //!
 //! Each format is the one before it and further fields, so the length of a manifest tells its format. A manifest is
-//! written in the oldest one that holds it, which the nodes of that protocol read.
+//! written in the oldest one that holds it.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
-use crate::folded::StatementCounts;
+use crate::folded::{Lacking, StatementCounts};
 use crate::run::Run;
 use crate::shard::{KeysByView, Sharding};
 use crate::tree::History;
@@ -22,6 +22,7 @@ pub(crate) enum Format {
     V23,
     V24(FieldsV24),
     V25(FieldsV25),
+    V26(FieldsV26),
 }
 
 /// What statements and replaced views need.
@@ -33,7 +34,7 @@ pub(crate) struct FieldsV24 {
     pub(crate) histories: BTreeMap<ViewId, History>,
 }
 
-/// The fields of the newest format.
+/// What shards and inherited states need.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct FieldsV25 {
     pub(crate) v24: FieldsV24,
@@ -47,9 +48,21 @@ pub(crate) struct FieldsV25 {
     pub(crate) repaired: Option<KeysByView>,
 }
 
+/// The fields of the newest format.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FieldsV26 {
+    pub(crate) v25: FieldsV25,
+    /// Of the views that have some.
+    pub(crate) lacking: BTreeMap<ViewId, Lacking>,
+}
+
 impl Format {
     /// The oldest format that holds these fields.
-    pub(crate) fn oldest_for(fields: FieldsV25) -> Self {
+    pub(crate) fn oldest_for(newest: FieldsV26) -> Self {
+        if !newest.lacking.is_empty() {
+            return Self::V26(newest);
+        }
+        let fields = newest.v25;
         if !fields.lineages.is_empty() || fields.shards > 0 {
             Self::V25(fields)
         } else if fields.v24 != FieldsV24::default() {
@@ -67,15 +80,18 @@ impl Format {
         frame::from_postcard(bytes)
             .map(Self::V24)
             .or_else(|_| frame::from_postcard(bytes).map(Self::V25))
+            .or_else(|_| frame::from_postcard(bytes).map(Self::V26))
     }
 
     /// Its fields. Those that it lacks are empty.
-    pub(crate) fn into_newest(self) -> FieldsV25 {
-        match self {
+    pub(crate) fn into_newest(self) -> FieldsV26 {
+        let v25 = match self {
             Self::V23 => FieldsV25::default(),
             Self::V24(v24) => FieldsV25 { v24, ..FieldsV25::default() },
             Self::V25(fields) => fields,
-        }
+            Self::V26(fields) => return fields,
+        };
+        FieldsV26 { v25, lacking: BTreeMap::new() }
     }
 }
 
@@ -85,16 +101,16 @@ mod tests {
 
     #[test]
     fn each_format_extends_the_one_before_it_and_is_recognized() {
-        let encode = |forgettings, views: &[ViewId]| {
+        let encode = |forgettings, views: &[ViewId], failing: &[ViewId]| {
             let v24 = FieldsV24 { forgettings, ..FieldsV24::default() };
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
-            frame::to_postcard(&Format::oldest_for(FieldsV25 {
-                v24,
-                lineages,
-                ..FieldsV25::default()
-            }))
+            let lacking = failing.iter().map(|view| (*view, [(0, [Some(9)].into())].into()));
+            let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
+            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect() }))
         };
-        let (v23, v24, v25) = (encode(0, &[]), encode(7, &[]), encode(7, &[ViewId(4)]));
+        let (v23, v24) = (encode(0, &[], &[]), encode(7, &[], &[]));
+        let (v25, v26) = (encode(7, &[ViewId(4)], &[]), encode(7, &[ViewId(4)], &[ViewId(4)]));
+        assert!(v26.starts_with(&v25) && matches!(Format::decode(&v26), Ok(Format::V26(_))));
         assert!(v23.is_empty() && v25.starts_with(&v24));
         assert_eq!(v24[..], [0, 0, 7, 0]);
         assert!(matches!(Format::decode(&v23), Ok(Format::V23)));

@@ -15,7 +15,7 @@ use crate::range_scan::{PageRows, RangeScan};
 use crate::run::{self, Reading, Run};
 use crate::run_format;
 use crate::scan::RECORD_BYTES;
-use crate::shard::{KeySet, Sharding, hash_of};
+use crate::shard::{KeySet, Sharding};
 
 /// A snapshot with the views that can be read in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,7 +162,7 @@ impl Readable {
     #[must_use]
     pub fn bookmark(&self, range: &KeyRange, from: &[u8]) -> Option<Bookmark> {
         let is_tainted = |prefix: &Vec<u8>| {
-            hash_of(self.sharding.first_key, prefix).is_none_or(|hash| self.tainted.contains(&hash))
+            self.sharding.first_key.hash_of(prefix).is_none_or(|hash| self.tainted.contains(&hash))
         };
         if !self.tainted.is_empty() && range.prefixes.iter().any(is_tainted) {
             return None;

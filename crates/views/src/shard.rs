@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::view::FirstKey;
 use cortado_protocol::view::ViewId;
-use cortado_protocol::{META_SLOT, NodeId, Slot, SlotSet, content_hash};
+use cortado_protocol::{META_SLOT, NodeId, Slot, SlotSet};
 use serde::{Deserialize, Serialize};
 
 /// The hashes of some first keys.
@@ -20,11 +20,6 @@ pub type KeysByView = BTreeMap<ViewId, KeySet>;
 #[must_use]
 pub fn join_keys(mut one: KeysByView, other: KeysByView) -> KeysByView {
     other.into_iter().filter_map(|(view, keys)| Some((view, &one.remove(&view)? | &keys))).collect()
-}
-
-/// The hash of the first key with which a key or a prefix begins.
-pub(crate) fn hash_of(first_key: FirstKey, key: &[u8]) -> Option<u32> {
-    first_key.of(key).map(|bytes| content_hash(bytes) as u32)
 }
 
 /// Says which shard has a row.
@@ -47,7 +42,7 @@ impl Sharding {
     pub(crate) fn of(self, prefix: &[u8]) -> Option<Slot> {
         match u32::from(self.shards.min(META_SLOT.0)) {
             0 => Some(META_SLOT),
-            shards => Some(Slot((hash_of(self.first_key, prefix)? % shards) as u8)),
+            shards => Some(Slot((self.first_key.hash_of(prefix)? % shards) as u8)),
         }
     }
 }

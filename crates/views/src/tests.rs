@@ -13,7 +13,7 @@ use super::*;
 use crate::block::Record;
 use crate::manifest::Resharding;
 use crate::scan::Group;
-use crate::shard::{KeySet, hash_of};
+use crate::shard::KeySet;
 use crate::testing::Host;
 
 const HOUR: i64 = 3_600_000;
@@ -92,7 +92,7 @@ impl Bench {
 
     /// The hash of a customer's key.
     fn hash_of(&self, who: i64) -> u32 {
-        hash_of(self.view.first_key(), &self.range(&who.to_string()).prefixes[0]).unwrap()
+        self.view.first_key().hash_of(&self.range(&who.to_string()).prefixes[0]).unwrap()
     }
 
     fn range(&self, keys: &str) -> KeyRange {

@@ -1,9 +1,9 @@
 //! The runs of one view, and the work on them that is in progress.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::view::{Lineage, View};
-use cortado_protocol::view::{UnknownColumns, ViewId};
+use cortado_protocol::view::{FailedEvents, UnknownColumns, ViewId};
 use cortado_stream::Cut;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,7 @@ use crate::absorb::Added;
 use crate::compaction::{Aging, Compaction, RETIRED};
 use crate::digests::{Digests, Owed};
 use crate::error::TreeError;
+use crate::folded::Lacking;
 use crate::page::Readable;
 use crate::run::{self, Address, Run, Void};
 use crate::shard::{KeySet, Remaining, Sharding};
@@ -22,6 +23,9 @@ const FAN_IN: usize = 8;
 const SMALL_BYTES: u64 = 1 << 10;
 /// Number of runs at which folds wait for compactions. It is more than all tiers can have without a compaction.
 pub(crate) const CROWDED: usize = 12 * FAN_IN;
+
+/// Most keys that are known to lack events. Beyond them, all rows of a pane fail.
+const LACKING: usize = 1_024;
 
 /// The log-structured merge tree of one view. Times are milliseconds since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +41,9 @@ pub struct Tree {
     /// The events that the view leaves out, by the start of the pane, and why for one of them.
     pub(crate) failed: BTreeMap<i64, u64>,
     pub(crate) error: Option<String>,
+    /// The rows that lack them; any rows of a pane that has no entry. It is stored in [`FieldsV26`](super::manifest_format::FieldsV26).
+    #[serde(skip)]
+    pub(crate) lacking: Lacking,
     /// Earlier events were retired when the view was created.
     pub(crate) from_ms: Option<i64>,
     /// How much longer than the events its windows are kept, in milliseconds.
@@ -169,10 +176,42 @@ impl Tree {
 
     pub(crate) fn add(&mut self, Added { run, failed, error }: Added) {
         self.runs.extend(Some(run).filter(Run::is_resident));
-        failed
-            .into_iter()
-            .for_each(|(pane, events)| *self.failed.entry(pane).or_default() += events);
+        failed.into_iter().for_each(|(pane, events, keys)| self.add_failures(pane, events, keys));
         self.error = error.or(self.error.take());
+    }
+
+    fn add_failures(&mut self, pane: i64, events: u64, mut keys: BTreeSet<Option<u32>>) {
+        let failed = self.failed.entry(pane).or_default();
+        if events == 0 {
+            return;
+        } else if *failed > 0 {
+            keys.extend(self.lacking.remove(&pane).unwrap_or_else(|| [None].into()));
+        }
+        *failed += events;
+        let others: usize = self.lacking.values().map(BTreeSet::len).sum();
+        if !keys.contains(&None) && others + keys.len() <= LACKING {
+            self.lacking.insert(pane, keys);
+        }
+    }
+
+    /// The events that it leaves out. Those before `retired_ms` are one group.
+    #[must_use]
+    pub fn failed_events(&self, pane_ms: i64, retired_ms: i64) -> Vec<FailedEvents> {
+        let of_pane = |(&pane, &events): (&i64, &u64)| FailedEvents {
+            times: pane..if pane == RETIRED { retired_ms } else { pane.saturating_add(pane_ms) },
+            events,
+            keys: self.lacking.get(&pane).and_then(|keys| keys.iter().copied().collect()),
+        };
+        self.failed.iter().filter(|(_, events)| **events > 0).map(of_pane).collect()
+    }
+
+    /// Takes over the failures that another view has in some panes.
+    pub(crate) fn inherit_failures(&mut self, old: &Self, is_wanted: impl Fn(i64) -> bool) {
+        for (pane, events) in old.failed.iter().filter(|(pane, _)| is_wanted(**pane)) {
+            self.failed.insert(*pane, *events);
+            self.lacking.remove(pane);
+            self.lacking.extend(old.lacking.get(pane).map(|keys| (*pane, keys.clone())));
+        }
     }
 
     /// Some panes are folded again. Only a fold of all their keys counts their failures again.
@@ -183,6 +222,7 @@ impl Tree {
             .for_each(|run| run.void(void));
         self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
         self.failed.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
+        self.lacking.retain(|pane, _| self.failed.contains_key(pane));
         self.error.take_if(|_| self.failed.values().all(|events| *events == 0));
     }
 
@@ -190,9 +230,12 @@ impl Tree {
     pub(crate) fn retire(&mut self, retired_ms: i64, aged_ms: i64) {
         self.expired_ms =
             self.expired_ms.max(Some(aged_ms.min(retired_ms).saturating_sub(self.outlives_ms)));
-        let failed =
-            self.failed.extract_if(..retired_ms, |_, _| true).map(|(_, events)| events).sum();
-        self.failed.insert(RETIRED, failed);
+        let retired = Vec::from_iter(self.failed.extract_if(..retired_ms, |_, _| true));
+        self.failed.insert(RETIRED, 0);
+        for (pane, events) in retired {
+            let keys = self.lacking.remove(&pane).unwrap_or_else(|| [None].into());
+            self.add_failures(RETIRED, events, keys);
+        }
     }
 
     /// Compactions drop the windows that end by this time. They are expired, and their final rows are published.

@@ -94,6 +94,15 @@ impl<'v> Folder<'v> {
         self.attempt.failed.get(event) == Some(&true)
     }
 
+    /// The encoded first key of the rows of an event, if that is known without computing anything.
+    #[must_use]
+    pub fn first_key_of(&self, events: &EventChunk, event: usize) -> Option<Vec<u8>> {
+        let (input, mut key) = (self.plan.key_input.as_slice(), Vec::new());
+        // A null may be a value that does not fit its column.
+        key::put_value(&mut key, Some(events.pick(input).ok()?.vectors.first()?.cell(event)?));
+        Some(key)
+    }
+
     /// By pane, how many events were left out since the last call, and why one of them was.
     pub fn take_failed(&mut self) -> (BTreeMap<i64, u64>, Option<String>) {
         (std::mem::take(&mut self.failed), self.attempt.error.take())

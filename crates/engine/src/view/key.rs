@@ -1,6 +1,7 @@
 //! The key of a view's row: its keys but the window in the encoding of deltas, and then eight bytes that sort as the
 //! windows do. No key begins with another one.
 
+use cortado_protocol::content_hash;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 use serde::{Deserialize, Serialize};
 
@@ -52,5 +53,12 @@ impl FirstKey {
             Self::Bytes => _ = rest.bytes().ok()?,
         }
         Some(&key[..key.len() - rest.0.len()])
+    }
+
+    /// The hash of these bytes, by which a row belongs to a shard.
+    #[must_use]
+    #[inline]
+    pub fn hash_of(self, key: &[u8]) -> Option<u32> {
+        self.of(key).map(|bytes| content_hash(bytes) as u32)
     }
 }

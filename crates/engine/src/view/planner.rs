@@ -27,6 +27,8 @@ pub(super) struct ViewPlan {
     pub(super) stream: StreamTable,
     /// The stream's columns that it reads.
     pub(super) inputs: Vec<Field>,
+    /// The one of them that is its first key, if that is no more than a column.
+    pub(super) key_input: Option<Field>,
     /// The stored tables, each with the columns that it reads.
     pub(super) tables: Vec<(Table, Vec<Field>)>,
     /// Makes rows of the keys, the arguments, and the number of their event. Its scan has that number, too.
@@ -75,6 +77,11 @@ impl ViewPlan {
             .collect();
         let having_reads = aggregates_of(&having, &having.roots, keys.len());
         let meanings = Meanings::of(&halves, scalars, &tables);
+        let first_key = halves.keys.first().filter(|_| keys.len() > usize::from(window.is_some()));
+        let first_key = first_key.and_then(|(_, node)| scalars.as_column(*node));
+        let key_input =
+            scanned(&halves.input, place).into_iter().find(|(id, _)| Some(*id) == first_key);
+        let key_input = key_input.map(|(_, at)| tables[place].fields().swap_remove(at));
 
         let (mut relation, arguments, grouping) = halves.into_rows(scalars)?;
         let mut made = relation.columns();
@@ -98,6 +105,7 @@ impl ViewPlan {
         Ok(Self {
             stream,
             inputs,
+            key_input,
             tables: joined,
             rows,
             dataflow,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::sql::{
-    AtSnapshot, CHANGED_BY, INPUT, SqlState, StoredColumn, StreamCut, StreamTable, TEMPORARY,
+    AtSnapshot, CHANGED_BY, INPUT, LETTERS_OF, SqlState, StoredColumn, StreamCut, StreamTable,
+    TEMPORARY,
 };
 use cortado_protocol::catalog::{Keys, NameId, ObjectKind, schema_of};
 use cortado_protocol::part::{Part, PartKind};
@@ -20,13 +21,14 @@ use super::snapshots::add_member;
 use super::wanted::{Wanted, may_query_events};
 use super::{Lookup, Planner};
 use crate::input::{Copied, Input};
+use crate::names::undefined;
 use crate::relation::Relation;
 use crate::sources::{Delegated, EVENTS_OF, Sources, StreamSource, view_name};
-use crate::system::{Layout, Packed, row_of_sequence};
+use crate::system::{Layout, Packed, Sheet, open_letters, row_of_sequence};
 use crate::tables::Table;
 use crate::transaction::rights::Outer;
 use crate::views::named::OpenView;
-use crate::{StatementContext, Transaction, local};
+use crate::{Kind, StatementContext, Transaction, local};
 
 impl Planner {
     /// Adds what has a key to the sources. Returns whether there is such a thing.
@@ -68,6 +70,11 @@ impl Planner {
                 "the WITH query '{change}' has no rows to read; a change needs RETURNING, and must stand before the changes that read it"
             );
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
+        }
+        if let Some(name) = name.strip_prefix(LETTERS_OF) {
+            return Box::pin(add_letters(txn, cx, Wanted { name, ..wanted }, sources))
+                .await
+                .map(|()| true);
         }
         // Only what the caller owns hides a system relation.
         if let Some(layout) = Layout::named(name)
@@ -151,7 +158,11 @@ pub(crate) async fn begin_lookup<'k>(
     if let Some(Delegated { name, principal, .. }) = sources.delegated.get(key) {
         return Ok((name.clone().into(), Some(txn.act_as(principal.clone()).await?)));
     }
-    let is_exact = |_: &_| sources.pinned.contains_key(key) || Layout::named(key).is_some();
+    let is_exact = |_: &_| {
+        sources.pinned.contains_key(key)
+            || Layout::named(key).is_some()
+            || key.starts_with(LETTERS_OF)
+    };
     let name = match (cx.search_path().filter(|path| !is_exact(path)), AtSnapshot::of(key)) {
         (None, _) => key.into(),
         (Some(path), None) => Box::pin(txn.in_path(Some(&path), key)).await?,
@@ -273,6 +284,31 @@ pub(crate) async fn add_stream(
         schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
     sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms });
     Ok(true)
+}
+
+/// Adds the open dead letters of a stream, as they are now.
+async fn add_letters(
+    txn: &mut Transaction,
+    cx: StatementContext<'_>,
+    wanted @ Wanted { key, name, .. }: Wanted<'_>,
+    sources: &mut Sources,
+) -> Result<(), Error> {
+    let path = cx.search_path().filter(|_| !sources.delegated.contains_key(key));
+    let name = txn.in_path(path.as_deref(), name).await?.into_owned();
+    let (port, directory) = txn.streams().await?;
+    let Some(stream) = directory.readable_stream(&*port, &name).await? else {
+        return undefined(txn, Kind::Stream, &name).await;
+    };
+    wanted.check(txn, stream.target()).await?;
+    let sheet = match cx.only_binds {
+        true => Sheet::new(Layout::of_letters()),
+        false => open_letters(&*port, &stream).await?,
+    };
+    let Packed { table, blocks } = sheet.pack(&txn.me())?;
+    txn.keep_private(blocks);
+    sources.add_private(key, table);
+    sources.full_names.insert(key.to_owned(), format!("{LETTERS_OF}{}", stream.full_name()));
+    Ok(())
 }
 
 /// Adds the one row of a sequence. As its numbers do, it lies outside of the transaction.

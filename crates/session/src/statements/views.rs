@@ -15,7 +15,7 @@ use cortado_sdk::Error;
 use cortado_stream::time_text;
 
 use self::alter::replace_view;
-use self::definition::{define_view, draft_view};
+use self::definition::{check_frozen, define_view, draft_view};
 use self::successors::{changed_view, check_webhook};
 use super::dependents::drop_readers;
 use crate::names::{
@@ -61,6 +61,7 @@ pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answ
         return Ok(Answer::Unchanged);
     }
     stream.check_running()?;
+    check_frozen(&draft, new)?;
     if spec.retention_ms.is_some_and(|own| retention_ms.is_none_or(|of_stream| own < of_stream)) {
         let warning = "the view's retention is shorter than its stream's; it keeps each window at least as long \
                        as the stream keeps the window's events";

@@ -51,6 +51,14 @@ impl Layout {
         ROW.as_ref().expect("the text is part of the program")
     }
 
+    /// The rows of `dead_letters`.
+    pub(crate) fn of_letters() -> &'static Self {
+        static ROW: LazyLock<Option<Layout>> = LazyLock::new(|| {
+            Layout::parse(Schema::Catalog, "dead_letters 1 id! arrived:time reason! path! raw")
+        });
+        ROW.as_ref().expect("the text is part of the program")
+    }
+
     /// Whether it is `cortado_changes`, whose rows are stored.
     pub(crate) fn is_of_changes(&self) -> bool {
         self.oid == Self::of_changes().oid

@@ -1,12 +1,55 @@
-//! Warnings about the events that an answer does not include.
+//! Errors and warnings about the events that an answer does not include.
 
 use std::ops::Range;
 
+use cortado_engine::sql::SqlState;
 use cortado_engine::view::View;
 use cortado_protocol::view::UnknownColumns;
-use cortado_protocol::view::{KeyRange, Snapshot, ViewStatus};
+use cortado_protocol::view::{FailedEvents, KeyRange, Snapshot, ViewStatus};
 use cortado_report::grouped;
+use cortado_sdk::Error;
 use cortado_stream::time_text;
+
+use super::late::reaches;
+use super::named::OpenView;
+
+/// Fails if a row in this range may lack an event for which the view's query has failed.
+pub(crate) fn check_whole(
+    name: &str,
+    OpenView { id, view, .. }: &OpenView,
+    snapshot: &Snapshot,
+    range: &KeyRange,
+) -> Result<(), Error> {
+    let is_read = |FailedEvents { times, keys, .. }: &FailedEvents| {
+        let has_key = |prefix: &Vec<u8>| {
+            let own = view.first_key().hash_of(prefix);
+            keys.as_ref().zip(own).is_none_or(|(keys, own)| keys.contains(&own))
+        };
+        reaches(view, range, times) && range.prefixes.iter().any(has_key)
+    };
+    let Some(failed) = snapshot.failed.get(id).into_iter().flatten().find(|failed| is_read(failed))
+    else {
+        return Ok(());
+    };
+    let status = snapshot.views.iter().find(|status| status.id == *id);
+    let why = status.and_then(|status| status.error.as_deref()).unwrap_or("its query has failed");
+    let (start, end) = (failed.times.start, time_text(failed.times.end));
+    let (times, advice) = match start {
+        i64::MIN => (
+            format!("before {end}"),
+            format!(
+                "They are retired: ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows without them"
+            ),
+        ),
+        _ => (
+            format!("between {} and {end}", time_text(start)),
+            "UPDATE or DELETE these events, or replace the view by one with a guard".to_owned(),
+        ),
+    };
+    let message =
+        format!("rows of the view '{name}' would lack events {times}; for one, {why}. {advice}");
+    Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
+}
 
 /// What the rows of a view in this range lack.
 pub(crate) fn of_view(

@@ -15,11 +15,14 @@ pub(crate) fn of_view(
     range: &KeyRange,
     late: &LateTimes,
 ) -> Option<String> {
+    warning(&format!("the view '{name}'"), late, |times| reaches(view, range, times))
+}
+
+/// Whether the windows of a range may have events of these times.
+pub(super) fn reaches(view: &View, range: &KeyRange, times: &Range<i64>) -> bool {
     let (first, last) = range.windows;
-    warning(&format!("the view '{name}'"), late, |times| {
-        (times.start == i64::MIN || view.first_open(times.start) <= last)
-            && view.first_whole(times.end).is_none_or(|whole| first < whole)
-    })
+    (times.start == i64::MIN || view.first_open(times.start) <= last)
+        && view.first_whole(times.end).is_none_or(|whole| first < whole)
 }
 
 /// The late events that a scan of these times lacks.

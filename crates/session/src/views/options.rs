@@ -8,9 +8,12 @@ use cortado_stream::{Webhook, parse_span, span_text};
 const REFRESH_MS: u64 = 1_000;
 /// How a statement spells [`FOREVER_MS`].
 const FOREVER: &str = "forever";
-const KEYS: [&str; 9] = [
+/// The option that lets a view join tables, and its only value.
+pub(crate) const FROZEN: (&str, &str) = ("tables", "frozen");
+const KEYS: [&str; 10] = [
     "retention",
     "refresh",
+    "tables",
     "webhook",
     "secret",
     "headers.NAME",
@@ -45,6 +48,8 @@ pub(crate) fn changes(settings: &[Setting]) -> Result<ViewOptions, SqlError> {
             "retention" if text(setting)? == FOREVER => options.retention_ms = Some(FOREVER_MS),
             "retention" => options.retention_ms = Some(span(setting)?),
             "refresh" => options.refresh_ms = Some(span(setting)?.unsigned_abs()),
+            "tables" if text(setting)? == FROZEN.1 => {}
+            "tables" => return Err(mistake(setting, "expected 'frozen'")),
             "attempts" => drop(webhook.insert(key.to_owned(), count(setting)?.into())),
             "webhook" | "secret" | "retry" | "first" | "longest" => {
                 webhook.insert(key.to_owned(), text(setting)?.into());
@@ -63,7 +68,7 @@ pub(crate) fn changes(settings: &[Setting]) -> Result<ViewOptions, SqlError> {
 }
 
 fn is_of_webhook(setting: &&Setting) -> bool {
-    !matches!(&*setting.key, "retention" | "refresh")
+    !matches!(&*setting.key, "retention" | "refresh" | "tables")
 }
 
 /// The options that give a specification again.

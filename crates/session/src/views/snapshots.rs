@@ -101,9 +101,15 @@ async fn snapshot(
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))),
             tail,
         )) => {
-            let (cut, late, unknown): (Cut, LateTimes, _) =
+            let (cut, late, unknown, failed): (Cut, LateTimes, _, _) =
                 frame::first_of_postcard(&tail).unwrap_or_default();
-            Ok(Some(Arc::new(Snapshot { late, unknown, outbox: cut.outbox(), ..*snapshot })))
+            Ok(Some(Arc::new(Snapshot {
+                late,
+                unknown,
+                failed,
+                outbox: cut.outbox(),
+                ..*snapshot
+            })))
         }
         Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _))
         | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),

@@ -5,8 +5,8 @@ use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::Type;
 use sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned, TableAlias,
-    TableAliasColumnDef, TableFactor, TableVersion, TableWithJoins,
+    Expr, FunctionArg, FunctionArgExpr, Ident, Join, JoinConstraint, JoinOperator, Query, Spanned,
+    TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs, TableVersion, TableWithJoins,
 };
 use sqlparser::tokenizer::Span;
 
@@ -19,9 +19,11 @@ use super::grouping::Joined;
 use super::hop::Hop;
 use super::schema::Schema;
 use super::scope::{Entry, Env, Read, Rows, Scope, Written, depends, matching};
-use crate::catalog::AtSnapshot;
+use crate::catalog::{AtSnapshot, LETTERS_OF};
 use crate::syntax::{catalog_key, snapshot_of};
 use crate::{Catalog, Unprepared};
+
+const DEAD_LETTERS: &str = "dead_letters";
 
 /// A `FROM` clause, or a part of one.
 pub(super) struct Source {
@@ -119,6 +121,11 @@ impl Binder<'_> {
         }
         let construct = match factor {
             TableFactor::Table {
+                name, alias, args: Some(args), with_ordinality: false, ..
+            } if name.to_string().eq_ignore_ascii_case(DEAD_LETTERS) => {
+                return self.dead_letters(name.span(), args, env)?.aliased(alias.as_ref());
+            }
+            TableFactor::Table {
                 name,
                 alias,
                 args,
@@ -201,6 +208,27 @@ impl Binder<'_> {
             TableFactor::SemanticView { .. } => "SEMANTIC_VIEW",
         };
         Err(unsupported(construct, factor.span()))
+    }
+
+    /// `dead_letters('stream')`.
+    fn dead_letters(
+        &mut self,
+        at: Span,
+        args: &TableFunctionArgs,
+        env: &Env<'_>,
+    ) -> Binding<Source> {
+        refuse(&[(self.is_view, "dead_letters in a materialized view")], || at)?;
+        let stream = match &args.args[..] {
+            [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(value)))] => {
+                value.value.clone().into_string().filter(|_| !self.parameters.contains(&value.span))
+            }
+            _ => None,
+        };
+        let expected =
+            || wrong("expected the name of a stream in quotes: dead_letters('usage')", at);
+        let key = format!("{LETTERS_OF}{}", catalog_key(&stream.ok_or_else(expected)?));
+        self.used.scans += 1;
+        self.listed(&Ident::with_span(at, DEAD_LETTERS), key, env)
     }
 
     fn derived(&mut self, query: &Query, env: &Env<'_>) -> Binding<Source> {

@@ -12,12 +12,13 @@ use cortado_types::Type;
 
 use super::factor_disjunctions::{conjuncts, implied};
 use super::tree::{Columns, as_key, columns, reads_only, rejects_nulls};
+use crate::Optimizer;
 
 /// In a plan with more expression nodes, no condition is rewritten for a move.
 const MOST_NODES: usize = 32_768;
 
-pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars) {
-    *relation = push(relation.take(), Vec::new(), scalars);
+pub(super) fn apply(relation: &mut Relation, scalars: &mut Scalars, version: Optimizer) {
+    *relation = push(relation.take(), Vec::new(), scalars, version);
 }
 
 fn add(conditions: &mut Vec<NodeId>, more: Vec<NodeId>, scalars: &Scalars) {
@@ -88,7 +89,12 @@ fn take_through(
 }
 
 /// The rows of the relation for which the conditions hold.
-fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Relation {
+fn push(
+    mut relation: Relation,
+    above: Vec<NodeId>,
+    scalars: &mut Scalars,
+    version: Optimizer,
+) -> Relation {
     if fuel::is_spent() {
         return relation.filter(above);
     }
@@ -96,9 +102,9 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
     add(&mut conditions, above, scalars);
     let below = match relation {
         Relation::Filter { input, conditions: own } => {
-            return push(*input, [own, conditions].concat(), scalars);
+            return push(*input, [own, conditions].concat(), scalars, version);
         }
-        Relation::Join(join) => return push_join(join, conditions, scalars),
+        Relation::Join(join) => return push_join(join, conditions, scalars, version),
         Relation::Union { ref columns, ref mut inputs } => {
             let mut left_over = conditions.clone();
             let taken = take_over(&mut left_over, &columns.iter().copied().collect(), scalars);
@@ -107,12 +113,12 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
                     columns.iter().zip(named).map(|(id, own)| (*id, scalars.read(*own))).collect();
                 if scalars.program.nodes.len() > MOST_NODES || fuel::is_spent() {
                     left_over.clone_from(&conditions);
-                    apply(input, scalars);
+                    apply(input, scalars, version);
                     continue;
                 }
                 let own =
                     |node: &_| scalars.program.substitute(*node, |id| nodes.get(&id).copied());
-                *input = push(input.take(), taken.iter().map(own).collect(), scalars);
+                *input = push(input.take(), taken.iter().map(own).collect(), scalars, version);
             }
             return relation.filter(left_over);
         }
@@ -128,18 +134,23 @@ fn push(mut relation: Relation, above: Vec<NodeId>, scalars: &mut Scalars) -> Re
         }
         Relation::Expand { ref input, .. } => for_side(&mut conditions, &columns(input), scalars),
         Relation::Recursive(ref mut recursion) => {
-            recursion.inputs.iter_mut().for_each(|(input, _)| apply(input, scalars));
+            recursion.inputs.iter_mut().for_each(|(input, _)| apply(input, scalars, version));
             return relation.filter(conditions);
         }
         _ => Vec::new(),
     };
     if let Some(input) = relation.inputs_mut().pop() {
-        *input = push(input.take(), below, scalars);
+        *input = push(input.take(), below, scalars, version);
     }
     relation.filter(conditions)
 }
 
-fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars) -> Relation {
+fn push_join(
+    mut join: Box<Join>,
+    mut above: Vec<NodeId>,
+    scalars: &mut Scalars,
+    version: Optimizer,
+) -> Relation {
     let (left, right) = (columns(&join.left), columns(&join.right));
     if let JoinKind::Mark(mark) = join.kind
         && let Some((at, is_set)) = find_mark(&above, mark, scalars)
@@ -148,7 +159,7 @@ fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars)
         join.kind = if is_set { JoinKind::Semi } else { JoinKind::Anti };
         let mut projected = scalars.passed(join.left.columns());
         projected.push((mark, scalars.program.apply(Op::Number(is_set.into()), Type::Bool)));
-        return push(Relation::Join(join).project(projected), above, scalars);
+        return push(Relation::Join(join).project(projected), above, scalars, version);
     }
     if join.kind == JoinKind::Left
         && !join.is_dependent
@@ -185,7 +196,7 @@ fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars)
             to_right.extend(implied(*node, &right, scalars));
         }
     }
-    if !scalars.barriers.is_empty() && !join.is_dependent {
+    if (version >= Optimizer::V3 || !scalars.barriers.is_empty()) && !join.is_dependent {
         if matches!(join.kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti) {
             to_right.extend(across(&to_left, &own, &right, scalars));
         }
@@ -193,14 +204,14 @@ fn push_join(mut join: Box<Join>, mut above: Vec<NodeId>, scalars: &mut Scalars)
             to_left.extend(across(&to_right, &own, &left, scalars));
         }
     }
-    join.left = push(join.left.take(), to_left, scalars);
-    join.right = push(join.right.take(), to_right, scalars);
+    join.left = push(join.left.take(), to_left, scalars, version);
+    join.right = push(join.right.take(), to_right, scalars, version);
     join.conditions = own;
     Relation::Join(join).filter(above)
 }
 
 /// The conditions `column = constant` of one side of a join, for the columns of the `other` side that its `keys` equate with theirs.
-/// So a view that hides rows computes nothing for the partners of those.
+/// So both sides are looked up, and a view that hides rows computes nothing for the partners of those.
 fn across(
     conditions: &[NodeId],
     keys: &[NodeId],

@@ -31,6 +31,7 @@ pub fn snapshot() -> Snapshot {
         published: "cut".into(),
     };
     Snapshot {
+        failed: Default::default(),
         outbox: None,
         id: 7,
         cut: "ab".to_owned(),

@@ -43,7 +43,7 @@ impl Way {
             estimates: NAMES.map(|_| 1_000u64.pow(random.below(4) as u32)),
             batch_bytes: 1 << (5 + random.below(6)),
             memory: random.chance(50).then(|| 1 << (6 + random.below(9))),
-            optimizer: if random.chance(70) { Optimizer::V2 } else { Optimizer::V1 },
+            optimizer: if random.chance(70) { Optimizer::V3 } else { Optimizer::V1 },
         }
     }
 }

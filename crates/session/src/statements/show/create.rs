@@ -137,7 +137,9 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
             named.stream.name
         ));
     }
-    let options = with_options(&options::of_spec(&spec));
+    let (mut options, (key, frozen)) = (options::of_spec(&spec), options::FROZEN);
+    options.extend(open.view.joined_tables().first().map(|_| (key.to_owned(), frozen.into())));
+    let options = with_options(&options);
     let (name, query) = (quoted_key(&named.bare), open.view.query());
     Ok(Some(format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}")))
 }

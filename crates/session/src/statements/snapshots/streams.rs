@@ -24,6 +24,7 @@ use crate::shared::Reach;
 use crate::snapshot::{Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
+use crate::views::gaps;
 use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
 use crate::work::prepare_again;
@@ -89,7 +90,7 @@ pub(super) async fn copy_stream(
         let doubts = doubts_of(run.txn, &name, &open).await?;
         let warnings = [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts].concat();
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
-        let rows = match pages {
+        let rows = match gaps::check_whole(&name, &open, &cut, &KeyRange::all()).and(pages) {
             Err(error) if error.code().is_of_data() => {
                 return Err(Error::BadInput(error.diagnostic().reworded(|why| {
                     format!(

@@ -11,7 +11,7 @@ use cortado_protocol::catalog::schema_of;
 use cortado_protocol::view::{ViewOptions, ViewRequest};
 use cortado_sdk::Error;
 
-use super::definition::{define_view, draft_view};
+use super::definition::{check_frozen, define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
 use crate::names::{check_new_name, claim_name, undefined};
 use crate::statements::dependents::{NewColumns, check_readers, pin_readers};
@@ -113,6 +113,9 @@ pub(super) async fn replace_view(
             "the view '{name}' belongs to the stream '{stream}'; DROP MATERIALIZED VIEW {name} first, which deletes its rows"
         );
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
+    if old.open.view.joined_tables().is_empty() {
+        check_frozen(&draft, new)?;
     }
     run.cx.warn_all(draft.warnings());
     let definition = define_view(run, draft).await?;

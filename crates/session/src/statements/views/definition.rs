@@ -1,7 +1,7 @@
 //! Makes the definition of a materialized view from its query.
 
 use bytes::Bytes;
-use cortado_engine::sql::{Query, SqlState};
+use cortado_engine::sql::{NewView, Query, SqlState};
 use cortado_engine::view::Draft;
 use cortado_protocol::catalog::schema_of;
 use cortado_sdk::Error;
@@ -9,6 +9,7 @@ use cortado_sdk::Error;
 use crate::Run;
 use crate::names::check_lasting;
 use crate::sources::StreamSource;
+use crate::views::options::FROZEN;
 use crate::work::{not_planned, unrounded};
 
 /// Plans the query of a view. Returns its stream, too.
@@ -40,6 +41,22 @@ pub(super) async fn draft_view(
         return Err(source.stream.lacks_columns());
     }
     Ok((draft.with_fingerprints(&sources.catalog), source))
+}
+
+/// Refuses a view that joins tables, unless it says that copies of their present rows will do.
+pub(super) fn check_frozen(draft: &Draft, new: &NewView) -> Result<(), Error> {
+    if draft.queries().is_empty() || new.options.iter().any(|option| option.key == FROZEN.0) {
+        return Ok(());
+    }
+    let message = format!(
+        "a materialized view would keep a copy of the tables that it joins, and miss their later rows. Group only the \
+         stream, by the columns of the join, and join when you read: CREATE MATERIALIZED VIEW totals AS SELECT … FROM \
+         {stream} GROUP BY …; CREATE VIEW {name} AS SELECT … FROM totals JOIN …. To keep the copy until a REFRESH, add \
+         WITH (tables = 'frozen')",
+        stream = draft.stream(),
+        name = new.name,
+    );
+    Err(Error::coded(SqlState::UNSUPPORTED, message))
 }
 
 /// The definition of a view, with the present rows of the tables that it joins.

@@ -452,9 +452,11 @@ impl Analyst {
             (Step::Replace(view, _), ViewResponse::Filling(_)) => {
                 Ok(Some(Step::Replace(view, true)))
             }
-            (Step::Snapshot, ViewResponse::Snapshot(snapshot)) => {
+            (Step::Snapshot, ViewResponse::Snapshot(mut snapshot)) => {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
-                let cut = frame::first_of_postcard(&tail).map_err(|error| error.to_string())?;
+                let cut;
+                (cut, snapshot.late, snapshot.unknown, snapshot.failed) =
+                    frame::first_of_postcard(&tail).map_err(|error| error.to_string())?;
                 let is_ready = |view: &Followed| {
                     snapshot
                         .views

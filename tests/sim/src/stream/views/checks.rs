@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cortado_engine::view::FirstKey;
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{EventCounts, Place, Row, StreamStatus};
+use cortado_protocol::view::FailedEvents;
 use cortado_stream::key_of_view;
 use cortado_views::Baseline;
 use serde_json::Value;
@@ -14,6 +16,7 @@ use super::journal::Checkpoints;
 use super::model::{Fate, Model, Retirements, table};
 use super::rows::{self, Group, Published};
 use crate::checked::Checked;
+use crate::stream::feed::key_of;
 use crate::stream::owner::StreamOwner;
 use crate::stream::plans::PANE_MS;
 use crate::stream::webhook::Webhook;
@@ -137,9 +140,24 @@ impl Checker<'_> {
             return Err("the view lacks events that the stream has".to_owned());
         }
         let events = self.model.counted(&reading.cut, retirements, status.from_ms);
-        let failed = events.iter().filter(|event| view.accepts(event.content).is_none()).count();
-        if failed as u64 != status.failed {
-            return Err(format!("it fails for {failed} events"));
+        let failed =
+            Vec::from_iter(events.iter().filter(|event| view.accepts(event.content).is_none()));
+        if failed.len() as u64 != status.failed {
+            return Err(format!("it fails for {} events", failed.len()));
+        }
+        for event in failed.iter().filter(|_| !snapshot.ended) {
+            let key = key_of(event.content);
+            let hash = FirstKey::Bytes.hash_of(&[&[1, key.len() as u8], key.as_bytes()].concat());
+            let fails_its_rows = |FailedEvents { times, keys, .. }: &FailedEvents| {
+                times.contains(&event.at_ms)
+                    && keys.iter().all(|keys| hash.is_some_and(|hash| keys.contains(&hash)))
+            };
+            if !snapshot.failed.get(&status.id).into_iter().flatten().any(fails_its_rows) {
+                return Err(format!(
+                    "the rows of {key} lack an event of {}, and do not fail",
+                    event.at_ms
+                ));
+            }
         }
         let expired_ms = status.expired_ms.filter(|_| view.retention_ms == Some(AS_THE_STREAM_MS));
         let is_kept = |group: &Group| {
