@@ -11,6 +11,7 @@ mod clocks;
 mod compaction;
 mod conflicts;
 mod corrections;
+mod defaults;
 mod dependents;
 mod doors;
 mod ending;

@@ -70,7 +70,7 @@ fn a_retry_changes_nothing_after_a_change_of_the_horizon(cluster: Cluster) {
 
 #[test]
 fn names_options_and_joined_tables_change() {
-    let spent = "CREATE MATERIALIZED VIEW spent AS SELECT subject, sum(tokens * cents) AS cents FROM usage JOIN prices USING (model) GROUP BY ALL";
+    let spent = "CREATE MATERIALIZED VIEW spent WITH (tables = 'frozen') AS SELECT subject, sum(tokens * cents) AS cents FROM usage JOIN prices USING (model) GROUP BY ALL";
     let meter = Meter::up(
         3,
         &[

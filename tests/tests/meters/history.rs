@@ -52,7 +52,7 @@ fn held(published: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
 fn a_refresh_prices_the_kept_events_and_says_from_when(cluster: Cluster) {
     let view = |name: &str, month: &str, having: &str| {
         format!(
-            "CREATE MATERIALIZED VIEW {name} WITH (retention = '3650d') AS SELECT subject, {month} AS month,
+            "CREATE MATERIALIZED VIEW {name} WITH (retention = '3650d', tables = 'frozen') AS SELECT subject, {month} AS month,
              sum(tokens * customers.price) AS cost FROM usage JOIN customers USING (subject) GROUP BY ALL {having}"
         )
     };
@@ -83,7 +83,7 @@ fn a_refresh_prices_the_kept_events_and_says_from_when(cluster: Cluster) {
 fn a_joined_table_and_its_columns_get_other_names(cluster: Cluster) {
     let view = |table: &str, key: &str, price: &str| {
         format!(
-            "CREATE OR REPLACE MATERIALIZED VIEW cost AS
+            "CREATE OR REPLACE MATERIALIZED VIEW cost WITH (tables = 'frozen') AS
              SELECT sum(tokens * c.{price}) AS cost FROM usage JOIN {table} c ON c.{key} = usage.subject"
         )
     };
@@ -208,7 +208,7 @@ fn readers_hear_of_the_keys_that_a_replacement_or_a_name_ends() {
 }
 
 fn a_summed_column_becomes_fractional(cluster: Cluster) {
-    let cost = "CREATE MATERIALIZED VIEW cost AS
+    let cost = "CREATE MATERIALIZED VIEW cost WITH (tables = 'frozen') AS
                 SELECT sum(tokens * customers.price) AS cost FROM usage JOIN customers USING (subject)";
     let sizes = "CREATE MATERIALIZED VIEW sizes AS SELECT tokens, count(*) AS calls FROM usage GROUP BY ALL";
     let meter = with_history(cluster, &[CUSTOMERS, MONTHLY, cost, sizes]);

@@ -62,8 +62,8 @@ fn of_tables_streams_and_views_that_take_one_name_at_once_one_gets_it() {
         let name = format!("x{round}");
         let mut rivals = [
             format!("CREATE TABLE {name} AS SELECT 1 AS c0"),
-            format!("CREATE STREAM {name} (c1 timestamp) WITH (time = 'c1')"),
-            format!("CREATE STREAM {name} (c2 timestamp) WITH (time = 'c2')"),
+            format!("CREATE STREAM {name} (c1 timestamp) WITH (time = 'c1', id = false)"),
+            format!("CREATE STREAM {name} (c2 timestamp) WITH (time = 'c2', id = false)"),
             format!("CREATE MATERIALIZED VIEW {name} AS SELECT count(*) AS c3 FROM usage"),
             format!("CREATE MATERIALIZED VIEW {name} AS SELECT count(*) AS c4 FROM other"),
         ];

@@ -14,6 +14,8 @@ tests::share_cluster!(
         openmeter_reads_encoded_data_and_takes_the_zero_time_for_none,
         lago_gets_its_events_back_and_its_own_refusals,
         both_versions_of_stripe_give_one_event,
+        a_key_of_stripe_counts_once_for_each_account,
+        a_refused_batch_counts_its_valid_events_and_keeps_the_others,
         a_timestamp_that_no_column_reads_is_the_time_of_its_event,
         only_the_token_of_a_publisher_for_one_stream_is_taken
     ]
@@ -323,4 +325,56 @@ fn only_the_token_of_a_publisher_for_one_stream_is_taken(cluster: Cluster) {
         [200, 401]
     );
     assert_eq!(meter.csv("SELECT count(*) FROM usage"), ["1"]);
+}
+
+fn a_key_of_stripe_counts_once_for_each_account(cluster: Cluster) {
+    let product = Product::on(
+        cluster,
+        "(identifier text PRIMARY KEY, timestamp timestamp DEFAULT now(), account text, n bigint AS (payload.value))",
+    );
+    for seconds in [1_730_000_000, 1_730_000_020] {
+        let form = format!("event_name=tokens&payload[value]=25&timestamp={seconds}");
+        assert_eq!(product.post(V1, &[FORM, ("Idempotency-Key", "job 7")], form).status, 200);
+    }
+    for account in ["acct_1", "acct_2", "acct_1"] {
+        let form = "event_name=tokens&identifier=a&payload[value]=1";
+        let answer = product.post(V1, &[FORM, ("Stripe-Account", account)], form);
+        assert_eq!(answer.json()["identifier"], "a");
+    }
+    let sums = product.meter.csv("SELECT account, sum(n) FROM usage GROUP BY ALL ORDER BY 1");
+    assert_eq!(sums, ["acct_1,1", "acct_2,1", ",25"]);
+    assert!(
+        refusal(&product.post("/v1/customers", &[FORM], ""), 404)["error"]["message"].is_string()
+    );
+}
+
+fn a_refused_batch_counts_its_valid_events_and_keeps_the_others(cluster: Cluster) {
+    let product = Product::on(
+        cluster,
+        "(id text PRIMARY KEY, time timestamp DEFAULT now(), n bigint AS (data.n)) WITH (quota_bytes = 20000)",
+    );
+    let event = |id: &str, n: Value| json!({ "id": id, "source": "api", "type": "call", "subject": "acme", "data": { "n": n } });
+    let nameless = with(event("c", json!(1)), "subject", json!(""));
+    for _ in 0..2 {
+        let batch = json!([event("a", json!(120)), event("b", json!("NaN")), nameless]);
+        let detail = refusal(&product.post(EVENTS, &[JSON], batch), 400)["detail"].to_string();
+        assert!(
+            detail.contains("2 of 3") && detail.contains("the dead letters keep that"),
+            "{detail}"
+        );
+    }
+    assert_eq!(product.meter.csv("SELECT sum(n) FROM usage"), ["120"]);
+    let letters = product.meter.rows("SELECT path, raw FROM dead_letters('usage') ORDER BY 1");
+    assert_eq!(letters[1], json!(["/subject", nameless.to_string()]));
+    assert_eq!(letters.as_array().unwrap().len(), 2);
+
+    let large = with(event("d", json!(1)), "note", json!("x".repeat(30_000)));
+    let as_cloud_event = ("Content-Type", "application/cloudevents+json");
+    wait_for("a full stream", 30, || {
+        (product.post(EVENTS, &[as_cloud_event], &large).status == 503).then_some(())
+    });
+    let lago = json!({ "events": [{ "transaction_id": "t", "external_subscription_id": "s", "code": "c" }] });
+    wait_for("Lago's status", 30, || {
+        (product.post(BATCH, &[JSON], &lago).status == 429).then_some(())
+    });
 }

@@ -138,7 +138,8 @@ fn idempotency_keys_go_back_with_their_tables() {
 
 #[test]
 fn idempotency_keys_go_back_with_their_stream() {
-    let meter = Meter::up(1, &["CREATE STREAM s (time timestamp) WITH (time = 'time')"]);
+    let meter =
+        Meter::up(1, &["CREATE STREAM s (time timestamp) WITH (time = 'time', id = false)"]);
     let send = |key: &str| {
         let insert = "INSERT INTO s VALUES ('2024-05-05 08:00:00')";
         meter.sql(insert).args(&["--idempotency-key", key]).run().ok();

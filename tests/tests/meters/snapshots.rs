@@ -160,7 +160,7 @@ fn a_snapshot_has_what_its_owner_sees_and_mistakes_are_named(cluster: Cluster) {
 
 fn a_snapshot_keeps_warnings_needs_no_other_snapshot_and_lacks_no_view(cluster: Cluster) {
     let meter = Meter::on(cluster, &[&usage("horizon = '1h'"), "CREATE TABLE p AS SELECT 'acme' AS subject, 6 AS rate;
-        CREATE MATERIALIZED VIEW joined AS SELECT sum(rate) AS n FROM usage JOIN p USING (subject);
+        CREATE MATERIALIZED VIEW joined WITH (tables = 'frozen') AS SELECT sum(rate) AS n FROM usage JOIN p USING (subject);
         CREATE MATERIALIZED VIEW ratio AS SELECT 10 / sum(tokens) AS n FROM usage;
         CREATE VIEW near AS SELECT rate FROM p; CREATE SNAPSHOT last; CREATE VIEW old AS FROM near AT (SNAPSHOT => 'last')"]);
     meter.post(&[prompt(1, "10-31T10:00", "acme", 0)]);

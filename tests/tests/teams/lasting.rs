@@ -66,7 +66,7 @@ fn a_meter_of_one_client_moves_into_a_schema_and_goes_on_counting() {
         gateway.sql(&statement.replace("billing.", ""));
     }
     gateway.sql("GRANT SELECT ON bills, totals TO dashboard; CREATE SCHEMA billing; GRANT USAGE ON SCHEMA billing TO dashboard");
-    gateway.sql("CREATE MATERIALIZED VIEW cost AS SELECT sum(tokens * cents) AS cents FROM usage JOIN prices USING (subject)");
+    gateway.sql("CREATE MATERIALIZED VIEW cost WITH (tables = 'frozen') AS SELECT sum(tokens * cents) AS cents FROM usage JOIN prices USING (subject)");
     let notices = gateway.connect().unwrap().query("ALTER TABLE prices SET SCHEMA billing").notices;
     assert!(notices.concat().contains("'cost' keeps its copy of 'prices'"), "{notices:?}");
     for moved in ["STREAM usage", "MATERIALIZED VIEW totals", "VIEW bills"] {
@@ -112,7 +112,7 @@ fn a_stream_that_is_given_away_takes_no_table_of_its_new_owner() {
     old.sql(super::METER[1]);
     old.sql("CREATE TABLE rate AS SELECT 2 AS cents");
     new.sql("CREATE TABLE rate AS SELECT 100 AS cents");
-    old.sql("CREATE MATERIALIZED VIEW billing.cost AS SELECT sum(tokens * cents) AS n FROM billing.usage JOIN rate ON tokens > -cents");
+    old.sql("CREATE MATERIALIZED VIEW billing.cost WITH (tables = 'frozen') AS SELECT sum(tokens * cents) AS n FROM billing.usage JOIN rate ON tokens > -cents");
     boss.sql("ALTER STREAM billing.usage OWNER TO new");
     for statement in ["DROP MATERIALIZED VIEW billing.cost", "DROP STREAM billing.usage CASCADE"] {
         super::DOORS.into_iter().for_each(|door| old.refused(door, statement, "must be owner"));

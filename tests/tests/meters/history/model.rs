@@ -93,7 +93,7 @@ impl Model {
         self.for_views(|name, has_months| {
             let month = if has_months { ", date_trunc('month', time)::date AS month" } else { "" };
             format!(
-                "CREATE OR REPLACE MATERIALIZED VIEW {name} WITH (retention = '3650d', refresh = '100ms', webhook = '{}')
+                "CREATE OR REPLACE MATERIALIZED VIEW {name} WITH (tables = 'frozen', retention = '3650d', refresh = '100ms', webhook = '{}')
                  AS SELECT subject {month} {columns} FROM usage JOIN prices USING (subject) {condition} GROUP BY ALL",
                 webhook.url()
             )

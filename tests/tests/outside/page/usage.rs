@@ -221,7 +221,7 @@ fn a_bar_opens_the_events_that_its_view_has_counted() {
          CREATE MATERIALIZED VIEW billing.berlin AS
          SELECT date_trunc('month', time, 'Europe/Berlin') AS month, upper(u.subject) customer, count(*) AS calls -- , FROM
          FROM billing.usage u WHERE tokens IS DISTINCT FROM 9007199254740993 GROUP BY ALL;
-         CREATE MATERIALIZED VIEW billing.priced AS SELECT year_month(time) AS month, subject, sum(price) AS cents
+         CREATE MATERIALIZED VIEW billing.priced WITH (tables = 'frozen') AS SELECT year_month(time) AS month, subject, sum(price) AS cents
          FROM billing.prices JOIN billing.usage USING (model) GROUP BY ALL;
          SET dialect = 'postgres'; SET TIME ZONE 'Asia/Tokyo';
          CREATE MATERIALIZED VIEW billing.tokyo AS SELECT time::date AS day, subject, count(*) FROM billing.usage GROUP BY 1, 2",

@@ -89,14 +89,15 @@ async fn validator_of(
         return Ok(validator);
     }
     let (schema, set) = stream.typed_schema(&*port).await?;
-    // The stream must judge the events as this session does.
-    if newest_rules(&StreamPort(Arc::clone(&port), job)).await? < Rules::NEWEST {
+    // Older rules do not compare the values of keys.
+    let rules = newest_rules(&StreamPort(Arc::clone(&port), job)).await?;
+    if rules < Rules::V3 {
         streams::put_schemas(&*port, job, set.saturating_add(1), schema.files).await?;
         return Err(Error::stale());
     }
     let bytes = schema.text.len() + cortado_protocol::frame::to_postcard(&schema.files).len();
     let validator = blocking(move || {
-        let schemas = SchemaSet::compile(&schema.plan, &schema.files, Rules::NEWEST);
+        let schemas = SchemaSet::compile(&schema.plan, &schema.files, rules);
         Ok(Arc::new(Validator {
             schemas: schemas.map_err(|error| Error::incomplete(error.to_string()))?,
             schema,

@@ -1,0 +1,125 @@
+//! With the defaults, what does not count is an error, and no short sum.
+
+use serde_json::{Value, json};
+use tests::cluster::Cluster;
+
+use super::meter::Meter;
+
+tests::share_cluster!(
+    cases_on_three_nodes,
+    3,
+    [
+        a_stream_needs_a_key_and_its_numbers,
+        a_long_id_and_a_clock_that_is_minutes_ahead_count,
+        sql_reads_each_open_dead_letter_once,
+        only_the_rows_that_lack_an_event_fail,
+        a_join_at_the_reading_has_new_customers_and_is_a_look_up
+    ]
+);
+
+const USAGE: &str =
+    "CREATE STREAM usage (id text PRIMARY KEY, time timestamp DEFAULT now(), who text, n bigint,
+    cached bigint NULL, retries numeric DEFAULT 1.5)";
+const SHARES: &str = "CREATE MATERIALIZED VIEW shares AS
+    SELECT date_trunc('day', time) AS day, who, sum(100 // n) AS share FROM usage GROUP BY ALL";
+
+fn event(id: &str, day: u32, who: &str, n: impl Into<Value>) -> Value {
+    json!({ "id": id, "time": format!("2024-11-{day:02}T10:00:00Z"), "who": who, "n": n.into() })
+}
+
+fn a_stream_needs_a_key_and_its_numbers(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[USAGE]);
+    let keyless = "CREATE STREAM other (time timestamp DEFAULT now())";
+    meter.sql(keyless).run().exits(2, &["no PRIMARY KEY", "id = false"]);
+    meter.csv(&format!("{keyless} WITH (id = false)"));
+
+    let answer = meter.try_post(&[json!({ "id": "a", "m": 5 }), json!({ "id": "b", "n": 5 })]);
+    assert_eq!((answer.status, &answer.receipt()["dead"][0]["path"]), (422, &json!("/n")));
+    meter.csv("INSERT INTO usage (id, n, retries) VALUES ('c', 1, NULL), ('d', 1, 4)");
+    meter.csv("ALTER STREAM usage ADD COLUMN tip bigint DEFAULT -2; VACUUM usage");
+    let sums = "SELECT sum(n), sum(cached), sum(retries) = 7, sum(tip) FROM usage";
+    assert_eq!(meter.rows(sums), json!([[7, null, true, -6]]));
+
+    let shown = meter.rows("SHOW CREATE STREAM usage")[0][0].as_str().unwrap().to_owned();
+    meter.csv(&format!("DROP STREAM usage; {shown}"));
+    assert!(shown.contains("bigint NOT NULL") && shown.contains("bigint NULL"), "{shown}");
+    assert_eq!(meter.rows("SHOW CREATE STREAM usage")[0][0], shown);
+    let misfit = "CREATE STREAM bad (id text PRIMARY KEY, time timestamp DEFAULT now(), n bigint DEFAULT 0.5)";
+    meter.sql(misfit).run().exits(2, &["can't have the default 0.5"]);
+}
+
+fn a_long_id_and_a_clock_that_is_minutes_ahead_count(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[USAGE]);
+    let status = |bytes: usize, minutes: i64| {
+        let time = cortado_stream::time_text(cortado_sdk::publisher::now_ms() + minutes * 60_000);
+        meter.try_post(&[json!({ "id": "x".repeat(bytes), "time": time, "n": 1 })]).status
+    };
+    assert_eq!(
+        [status(2_048, 0), status(2_049, 0), status(1, 4), status(2, 9)],
+        [200, 422, 200, 422]
+    );
+    assert_eq!(meter.csv("SELECT sum(length(id)) FROM usage"), ["2049"]);
+}
+
+fn sql_reads_each_open_dead_letter_once(cluster: Cluster) {
+    let meter =
+        Meter::on(cluster, &[USAGE, "CREATE VIEW open AS SELECT * FROM dead_letters('usage')"]);
+    let long = event("long", 1, &"x".repeat(2_000), "many");
+    let bad = [event("a", 1, "acme", "many"), event("b", 1, "acme", 2.5), long.clone()];
+    (0..3).for_each(|_| assert_eq!(meter.try_post(&bad).status, 422));
+    let ids =
+        "SELECT raw::jsonb ->> 'id', path, arrived <= now() FROM dead_letters('usage') ORDER BY 1";
+    assert_eq!(meter.csv(ids), ["a,/n,true", "b,/n,true", "long,/n,true"]);
+    let longest = meter.rows("SELECT raw FROM open ORDER BY length(raw) DESC LIMIT 1");
+    assert_eq!(longest, json!([[long.to_string()]]));
+    assert_eq!(meter.events(&["dead", "--json"]).json_lines().len(), 3);
+
+    meter.post(&[event("a", 1, "acme", 7)]);
+    meter.csv("ALTER STREAM usage ALTER COLUMN n TYPE numeric");
+    meter.events(&["dead", "replay"]);
+    assert_eq!(meter.csv(ids), ["long,/n,true"]);
+    meter.events(&["dead", "delete", &meter.csv("SELECT id FROM open")[0]]);
+    assert_eq!(meter.csv("SELECT count(*) FROM open"), ["0"]);
+
+    let stranger = Meter { token: meter.cluster.token("eve", "client"), ..meter };
+    let answer = stranger.ask("SELECT * FROM dead_letters('usage')");
+    assert!(answer.body.contains("no stream"), "{}", answer.body);
+}
+
+fn only_the_rows_that_lack_an_event_fail(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[USAGE, SHARES]);
+    meter.post(&[event("a", 1, "acme", 0), event("b", 2, "acme", 5), event("c", 1, "zeta", 4)]);
+    for failing in
+        ["FROM shares", "SELECT sum(share) FROM shares WHERE who = 'acme'", "CREATE SNAPSHOT bill"]
+    {
+        let answer = meter.ask(failing);
+        assert!(
+            answer.status == 400 && answer.body.contains("division by zero"),
+            "{}",
+            answer.body
+        );
+    }
+    assert_eq!(meter.csv("SELECT share FROM shares WHERE who = 'zeta'"), ["25"]);
+    assert_eq!(meter.csv("SELECT share FROM shares WHERE day >= '2024-11-02'"), ["20"]);
+    meter.csv("UPDATE usage SET n = 1 WHERE id = 'a'");
+    assert_eq!(meter.csv("SELECT sum(share) FROM shares"), ["145"]);
+}
+
+fn a_join_at_the_reading_has_new_customers_and_is_a_look_up(cluster: Cluster) {
+    let meter = Meter::on(
+        cluster,
+        &[USAGE, SHARES, "CREATE TABLE rates (who text PRIMARY KEY, rate bigint)"],
+    );
+    let joined =
+        "AS SELECT who, sum(n * rate) AS cost FROM usage JOIN rates USING (who) GROUP BY ALL";
+    let refused = meter.sql(&format!("CREATE MATERIALIZED VIEW cost {joined}")).run();
+    refused.exits(2, &["CREATE VIEW cost", "tables = 'frozen'"]);
+    meter.csv(&format!("CREATE MATERIALIZED VIEW cost WITH (tables = 'frozen') {joined}"));
+    assert!(meter.csv("SHOW CREATE MATERIALIZED VIEW cost")[0].contains("tables = 'frozen'"));
+
+    // A scan would meet the row that fails.
+    meter.post(&[event("a", 1, "acme", 0), event("c", 1, "zeta", 4)]);
+    meter.csv("INSERT INTO rates VALUES ('acme', 1), ('zeta', 2)");
+    let bill = "SELECT share * rate FROM rates JOIN shares USING (who) WHERE who = 'zeta'";
+    assert_eq!(meter.csv(bill), ["50"]);
+}
