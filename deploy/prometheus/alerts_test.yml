@@ -574,6 +574,9 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{cluster="new", stream="events"}', value: 1}]
       - expr: count by (cluster, stream) (ALERTS{alertname="CortadoStreamDeadLetters", alertstate="firing"})
+        eval_time: 24m
+        exp_samples: []
+      - expr: count by (cluster, stream) (ALERTS{alertname="CortadoStreamDeadLetters", alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{cluster="bad", stream="events"}', value: 1}]
 

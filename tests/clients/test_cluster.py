@@ -26,7 +26,7 @@ def test_events_commit_with_their_transaction_and_views_keep_their_settings(mete
     with meter.transaction(force_rollback=True):
         meter.execute(INSERT, ["lost"])
     with meter.transaction(), meter.cursor() as cursor:
-        cursor.executemany(INSERT, [["a"], ["b"], ["a"]])
+        cursor.executemany(f"{INSERT} ON CONFLICT DO NOTHING", [["a"], ["b"], ["a"]])
         with meter.transaction(force_rollback=True):
             cursor.execute(INSERT, ["a longer one that is lost"])
         with cursor.copy("COPY usage FROM STDIN") as copy:

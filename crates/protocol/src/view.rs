@@ -179,6 +179,8 @@ pub enum Acknowledgement {
     Late(LateTimes),
     /// Those of a view. They hold for its successors, too.
     View(ViewId, ViewGaps),
+    /// All events that a view leaves out, also the kept ones: their number by the start of their [times](FailedEvents::times).
+    Failures(ViewId, BTreeMap<i64, u64>),
 }
 
 /// Asks for the next rows of a view.
@@ -318,6 +320,8 @@ pub struct FailedEvents {
     pub events: u64,
     /// The hashes of the first keys of their rows, if all are known.
     pub keys: Option<Vec<u32>>,
+    /// Whether the view's owner has accepted the rows without them.
+    pub is_acknowledged: bool,
 }
 
 /// A stream as of one cut.

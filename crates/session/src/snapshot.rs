@@ -7,14 +7,18 @@
 
 use std::ops::Range;
 
-use cortado_engine::sql::{AtSnapshot, Diagnostic, NamedQuery, SqlState, StoredColumn, nearest};
+use cortado_engine::sql::{
+    AtSnapshot, Diagnostic, HIDDEN, NamedQuery, SqlState, StoredColumn, nearest,
+};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Content;
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
+use cortado_stream::{Columns, Timing, hidden_columns};
 use serde::{Deserialize, Serialize};
 
 use crate::tables::Table;
+use crate::views::named::StreamSchema;
 use cortado_rights::Kind;
 
 /// The definition of a snapshot's object.
@@ -52,6 +56,35 @@ pub(crate) struct Member {
     pub(crate) failure: Option<Diagnostic>,
     /// Of a stream or its view: it changes when the stream deletes or retires anything.
     pub(crate) removals: u64,
+    /// Of a stream whose hidden columns end the rows. Snapshots of release 0.3.0 or earlier have no whole events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) events: Option<EventForm>,
+}
+
+/// How a stream reads its events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EventForm {
+    /// See [`Columns::to_text`].
+    columns: String,
+    ignores_own_times: bool,
+    has_arrival_times: bool,
+}
+
+impl EventForm {
+    pub(crate) fn of(StreamSchema { plan, columns, .. }: &StreamSchema) -> Self {
+        Self {
+            columns: columns.to_text(),
+            ignores_own_times: plan.timing() == Timing::Arrival,
+            has_arrival_times: plan.has_arrival_times(),
+        }
+    }
+
+    /// Whether another stream reads the same values and times from these events.
+    pub(crate) fn fits(&self, to: &StreamSchema) -> bool {
+        Columns::parse(&self.columns).is_ok_and(|own| own.reads_like(&to.columns))
+            && self.ignores_own_times == (to.plan.timing() == Timing::Arrival)
+            && (to.plan.has_arrival_times() || !self.has_arrival_times)
+    }
 }
 
 impl Member {
@@ -76,6 +109,7 @@ impl Member {
             warnings,
             failure,
             removals,
+            events: None,
         }
     }
 
@@ -114,14 +148,17 @@ impl Snapshot {
         });
     }
 
-    /// The rows of a member, under a name.
-    pub(crate) fn table(&self, member: &Member, name: &str) -> Table {
+    /// The rows of a member, under a name. Only a statement that copies whole events sees their hidden columns.
+    pub(crate) fn table(&self, member: &Member, name: &str, is_copy: bool) -> Table {
+        let mut columns = member.columns.clone();
+        let hidden = if member.events.is_some() && !is_copy { hidden_columns().len() } else { 0 };
+        columns.iter_mut().rev().take(hidden).for_each(|column| column.name.insert(0, HIDDEN));
         let content =
             Content { parts: self.parts[member.parts.clone()].to_vec(), ..Content::default() };
         Table {
             name: name.to_owned(),
             owner: member.owner.clone(),
-            columns: member.columns.clone(),
+            columns,
             content,
             ..Table::default()
         }

@@ -74,6 +74,8 @@ pub(crate) struct Sources {
     pub(crate) has_private: bool,
     /// The snapshots whose manifests are fetched.
     pub(crate) snapshots: BTreeMap<JobId, crate::snapshot::Snapshot>,
+    /// The member of a snapshot whose whole events are wanted.
+    pub(crate) copied: Option<crate::snapshot::Member>,
     /// What its system relations show.
     pub(crate) known: Option<Arc<Known>>,
 }

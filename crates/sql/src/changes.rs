@@ -131,6 +131,8 @@ impl Insert {
 pub struct WholeRows {
     /// The table.
     pub name: String,
+    /// Whether it is read at a snapshot.
+    pub is_at_snapshot: bool,
     /// The text of the query before that name and behind it, with an alias for the table.
     pub(crate) around: [String; 2],
 }

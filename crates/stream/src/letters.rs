@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use cortado_json::{Document, Invalid};
-use cortado_protocol::Rules;
 use serde::{Deserialize, Serialize};
 
 use crate::defect::Defect;
@@ -132,7 +131,7 @@ impl CodedLetter {
     pub fn explain(self, schemas: &SchemaSet) -> DeadLetter {
         let Self { position, defect, raw } = self;
         if let Some((Invalid { reason, path }, sent)) =
-            split_refusal(&raw).filter(|_| schemas.rules() >= Rules::V4)
+            split_refusal(&raw).filter(|_| schemas.rules().stores_codes())
         {
             let (kind, raw) = (Kind::Validation, raw.slice_ref(sent));
             return DeadLetter { position, kind, reason, path, raw, tag: None };

@@ -93,14 +93,23 @@ impl Folded {
     /// # Errors
     /// If the bytes are none.
     pub fn decode(answer: &[u8]) -> Result<Self, TreeError> {
-        let (folded, statements) = frame::with_optional_tail(answer)?;
+        let (mut folded, (statements, mut lacking)): (Self, Tail) =
+            frame::with_optional_tail(answer)?;
+        for (at, view) in folded.views.iter_mut().enumerate() {
+            view.lacking = lacking.remove(&at).unwrap_or_default();
+        }
         Ok(Self { statements, ..folded })
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        frame::to_postcard_with_tail(self, &self.statements)
+        let lacking = self.views.iter().map(|view| view.lacking.clone()).enumerate();
+        let lacking = lacking.filter(|(_, lacking)| !lacking.is_empty()).collect();
+        frame::to_postcard_with_tail::<_, Tail>(self, &(self.statements.clone(), lacking))
     }
 }
+
+/// What follows the fields of a [`Folded`]. The views go by their places.
+type Tail = (StatementCounts, BTreeMap<usize, Lacking>);
 
 /// What SQL statements have done to the events of a stream, or a change of that.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,7 +158,8 @@ pub struct FoldedView {
     pub partials: Bytes,
     /// The events that the view leaves out because an expression fails, by the start of the pane.
     pub failed: BTreeMap<i64, u64>,
-    /// The rows that lack them.
+    /// The rows that lack them. They travel in the tail of a [`Folded`].
+    #[serde(skip)]
     pub lacking: Lacking,
     /// Why it fails for one of them.
     pub error: Option<String>,

@@ -201,6 +201,7 @@ impl Tree {
             times: pane..if pane == RETIRED { retired_ms } else { pane.saturating_add(pane_ms) },
             events,
             keys: self.lacking.get(&pane).and_then(|keys| keys.iter().copied().collect()),
+            is_acknowledged: false,
         };
         self.failed.iter().filter(|(_, events)| **events > 0).map(of_pane).collect()
     }

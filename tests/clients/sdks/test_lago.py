@@ -29,7 +29,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of):
     assert stream.end() == (4, 3, 0)
 
 
-def test_an_invalid_event_raises_and_stores_nothing(stream_of):
+def test_an_invalid_event_raises_and_is_a_dead_letter_beside_the_valid_ones(stream_of):
     stream = stream_of(COLUMNS)
     events = Client(api_key=stream.key, api_url=stream.url).events
     with pytest.raises(LagoApiError) as raised:
@@ -41,4 +41,4 @@ def test_an_invalid_event_raises_and_stores_nothing(stream_of):
     with pytest.raises(LagoApiError) as raised:
         Client(api_key="wrong", api_url=stream.url).events.create(event("a", 1))
     assert raised.value.status_code == 401
-    assert stream.end() == (0, 0, 0)
+    assert stream.end() == (1, 0, 2)

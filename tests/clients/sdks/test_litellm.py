@@ -36,8 +36,8 @@ def test_events_arrive_and_a_retry_counts_once(stream_of, monkeypatch):
     assert stream.end() == (2, 0, 1)
 
 
-def test_an_invalid_event_raises_and_stores_nothing(stream_of, monkeypatch):
+def test_an_invalid_event_raises_and_is_a_dead_letter(stream_of, monkeypatch):
     stream = stream_of(f"{COLUMNS}, CHECK (tokens < 1)")
     with pytest.raises(Exception, match="OpenMeter logging error: .*CHECK"):
         logger_for(stream, monkeypatch).log_success_event(CALL, completion(), None, None)
-    assert stream.end() == (0, 0, 0)
+    assert stream.end() == (0, 0, 1)

@@ -26,7 +26,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of):
     assert stream.end() == (4, 2, 0)
 
 
-def test_an_invalid_event_raises_and_stores_nothing(stream_of):
+def test_an_invalid_event_raises_and_is_a_dead_letter_beside_the_valid_ones(stream_of):
     stream = stream_of(COLUMNS)
     with pytest.raises(HttpResponseError) as raised:
         Client(stream.url, token=stream.key).events.ingest_events([event("a", 1), event("b", "many")])
@@ -34,4 +34,4 @@ def test_an_invalid_event_raises_and_stores_nothing(stream_of):
     assert "event 2 of 2" in raised.value.model.detail and "/data/n" in raised.value.model.detail
     with pytest.raises(ClientAuthenticationError):
         Client(stream.url, token="om_wrong").events.ingest_event(event("a", 1))
-    assert stream.end() == (0, 0, 0)
+    assert stream.end() == (1, 0, 1)

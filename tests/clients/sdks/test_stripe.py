@@ -31,7 +31,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of, version, time):
 
 
 @pytest.mark.parametrize("version", ["v1", "v2"])
-def test_an_invalid_event_raises_and_stores_nothing(stream_of, version):
+def test_an_invalid_event_raises_and_is_a_dead_letter(stream_of, version):
     stream = stream_of(COLUMNS)
     with pytest.raises(stripe.InvalidRequestError, match="does not fit") as raised:
         getattr(client(stream), version).billing.meter_events.create(event("many"))
@@ -40,4 +40,4 @@ def test_an_invalid_event_raises_and_stores_nothing(stream_of, version):
         getattr(client(stream, "sk_test_wrong"), version).billing.meter_events.create(event("1"))
     with pytest.raises(stripe.PermissionError):
         client(stream).v1.customers.create({"name": "acme"})
-    assert stream.end() == (0, 0, 0)
+    assert stream.end() == (0, 0, 1)

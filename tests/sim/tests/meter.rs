@@ -91,10 +91,12 @@ fn assert_costs(nodes: usize) {
     assert!(count(scan, Kind::Stage) >= nodes / 2 && scan.hops <= 20, "{}", scan.hops);
     assert_eq!(host_requests(scan) + count(scan, Kind::Output), 0);
 
-    // An owner of its block sends a statement's batch, so the coordinator fetches no block. The ids of one take 16,000 bytes.
+    // An owner of its block sends a statement's batch, so the coordinator fetches no block. The ids of one take 16,000 bytes,
+    // and reach it once, for their look-up.
     let is_share = |kind| matches!(kind, Kind::Store | Kind::Partials);
     let received = insert.traffic.messages.iter().filter(|sent| sent.to == insert.coordinator);
-    assert!(received.filter(|sent| !is_share(sent.kind)).all(|sent| sent.bytes < 16_000));
+    let large = received.filter(|sent| !is_share(sent.kind) && sent.bytes >= 16_000);
+    assert!(large.count() <= insert.requests);
     assert!(count(insert, Kind::Carry) > 0 || nodes == REPLICAS);
 
     // A repair takes many folds, and only the customer of the displaced event waits for them.

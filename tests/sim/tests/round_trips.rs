@@ -52,7 +52,13 @@ fn an_update_by_key() {
 
 #[test]
 fn an_insert_into_a_stream() {
-    assert_takes_at_most(4, "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)");
+    let insert = "INSERT INTO usage VALUES ('e#', '2023-11-01 10:00:00Z', 'acme', 1)";
+    let without_key = SETUP
+        .replace("text PRIMARY KEY, time", "text, time")
+        .replace("'time'", "'time', id = false");
+    assert_takes_at_most_after(&without_key, 4, insert);
+    // It looks its key up, like a spending.
+    assert_takes_at_most(6, insert);
 }
 
 #[test]

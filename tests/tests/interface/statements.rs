@@ -15,6 +15,15 @@ use super::shape;
 /// Columns of `SHOW` that differ from run to run or describe the storage, and sentences.
 const OF_ONE_RUN: [&str; 4] = ["job", "bytes", "loads", "error"];
 
+/// The upgrade steps of the changelog, as they change the last release's statements. With them, all results stay.
+const UPGRADE_STEPS: [(&str, &str); 5] = [
+    ("AS (data.tokens)", "AS (data.tokens) NULL"),
+    ("AS (data.fee)", "AS (data.fee) NULL"),
+    ("AS (data.seconds)", "AS (data.seconds) NULL"),
+    (r#"AS (data."a.b")"#, r#"AS (data."a.b") NULL"#),
+    ("VIEW spent AS", "VIEW spent WITH (tables = 'frozen') AS"),
+];
+
 /// Runs all scripts of a folder.
 pub(super) fn probe(build: &Build, folder: &Path) -> Lines {
     let mut lines = Lines::new();
@@ -48,7 +57,10 @@ fn run_script(lines: &mut Lines, script: &Path, client: impl Fn() -> Cortado) {
         }
         let may_gain_columns = matches!(words[0], "SHOW" | "DESCRIBE");
         let format = if may_gain_columns { "ndjson" } else { "csv" };
-        let ran = client().args(&["sql", statement, "--data", &data, "--format", format]).run();
+        let upgraded = UPGRADE_STEPS
+            .iter()
+            .fold(statement.to_owned(), |text, (old, new)| text.replace(old, new));
+        let ran = client().args(&["sql", &upgraded, "--data", &data, "--format", format]).run();
         eprint!("{place}: {}{}", ran.stdout, ran.stderr);
         let (code, rows) = (ran.code.unwrap(), ran.stdout.lines());
         lines.insert(format!("{place} `{}` exits with {code}", words.join(" ")));

@@ -74,20 +74,36 @@ fn what_a_view_lacks_for_good_can_be_acknowledged() {
     meter.await_retirement(2);
     meter.csv(&format!("{TOTAL}; {}", shares(", max(tokens) AS most")));
     check(&meter, "total", &["lacks the events before"]);
-    check(&meter, "shares", &["leaves out 2 events", "has null for most"]);
+    let fails =
+        |advice: &str| meter.sql("FROM shares").run().exits(2, &["would lack events", advice]);
+    fails("ACKNOWLEDGE WARNINGS");
 
     meter.csv("ALTER MATERIALIZED VIEW total ACKNOWLEDGE WARNINGS");
     check(&meter, "total", &[]);
-    check(&meter, "shares", &["leaves out 2 events", "has null for most"]);
+    fails("ACKNOWLEDGE WARNINGS");
     let acknowledged = meter.sql("ALTER MATERIALIZED VIEW shares ACKNOWLEDGE WARNINGS").run();
-    acknowledged.exits(0, &["acknowledged: the view 'shares' has null", "correct them"]);
-    check(&meter, "shares", &["leaves out 1 event"]);
-    meter.csv("DELETE FROM usage WHERE id = '3'; REFRESH MATERIALIZED VIEW shares; CREATE SNAPSHOT billed");
+    acknowledged.exits(0, &["acknowledged: the view 'shares' has null", "leaves out 2 events"]);
+    assert_eq!(meter.csv("SELECT share FROM shares"), ["12.000000"]);
+    meter.csv("REFRESH MATERIALIZED VIEW shares; CREATE SNAPSHOT billed");
     check(&meter, "shares", &[]);
     check(&meter, "shares AT (SNAPSHOT => 'billed')", &[]);
-    assert_eq!(meter.rows("SHOW VIEWS")[0][7], 1, "the column 'failed' has the retired event");
+    assert_eq!(meter.rows("SHOW VIEWS")[0][7], 2, "the column 'failed' keeps the whole number");
 
     meter.post(&[prompt(5, "11-01T10:00", "acme", 0)]);
     meter.csv(&shares(", max(tokens) AS most, min(tokens) AS least"));
-    check(&meter, "shares", &["leaves out 1 event", "has null for least"]);
+    fails("UPDATE or DELETE");
+    meter.csv("DELETE FROM usage WHERE id = '5'");
+    check(&meter, "shares", &["has null for least"]);
+
+    // The acknowledged event may retire. One that was not acknowledged fails its rows after its retirement, too.
+    meter.post(&[prompt(6, "11-10T10:00", "acme", 1)]);
+    wait_for("the retirement", 30, || {
+        meter.csv("SELECT count(*) FROM usage").eq(&["1"]).then_some(())
+    });
+    check(&meter, "shares", &["has null for least"]);
+    meter.post(&[prompt(7, "11-10T10:00", "acme", 0), prompt(8, "11-20T10:00", "acme", 1)]);
+    wait_for("the retirement", 30, || {
+        meter.csv("SELECT count(*) FROM usage").eq(&["1"]).then_some(())
+    });
+    fails("They are retired");
 }

@@ -11,7 +11,7 @@ tests::share_cluster!(
     cases_on_three_nodes,
     3,
     [
-        each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_is_a_duplicate,
+        each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_counts_once,
         statements_keep_the_time_that_an_event_has_got,
         a_replay_keeps_the_first_arrival_and_the_own_times,
         only_the_time_of_events_has_a_default
@@ -24,31 +24,36 @@ const EVENTS: &str = "SELECT id, time FROM usage ORDER BY id";
 const DOORS: usize = 6;
 
 /// Sends an event without a time through one of the doors.
-fn send(meter: &mut Meter, door: usize, id: usize) {
+/// Returns whether the door has taken the event.
+fn send(meter: &mut Meter, door: usize, id: usize) -> bool {
     let (event, node) = (json!({ "id": format!("e{id}"), "n": 1 }), (door + id) % 3);
     meter.node = format!("node-{}", node + 1);
+    let is_new = |said: &str| !said.contains("23505");
     match door {
-        0 => assert_eq!(meter.post(&[event])["accepted"], 1),
-        1 => drop(meter.publish(&[event], &[])),
-        2 => drop(meter.csv(&format!("INSERT INTO usage (id, n) VALUES ('e{id}', 1)"))),
-        3 => drop(meter.rows(&format!("INSERT INTO usage VALUES ('e{id}', DEFAULT, 1)"))),
+        0 => meter.post(&[event])["accepted"] == 1,
+        1 => meter.publish(&[event], &[]).code == Some(0),
+        2 => is_new(
+            &meter.sql(&format!("INSERT INTO usage (id, n) VALUES ('e{id}', 1)")).run().stderr,
+        ),
+        3 => is_new(&meter.ask(&format!("INSERT INTO usage VALUES ('e{id}', DEFAULT, 1)")).body),
         4 => {
             meter.write("rows.csv", &format!("id,time,n\ne{id},,1\n"));
-            meter.csv("INSERT INTO usage FROM 'rows.csv'");
+            is_new(&meter.sql("INSERT INTO usage FROM 'rows.csv'").run().stderr)
         }
         _ => {
             let address = meter.cluster.nodes()[node].pg_addr().unwrap();
             let mut port =
                 Postgres::log_in(address, "billing", &meter.token["Bearer ".len()..]).unwrap();
-            assert_eq!(port.copy("COPY usage FROM STDIN", &format!("e{id}\t\\N\t1\n")).error, None);
+            let error = port.copy("COPY usage FROM STDIN", &format!("e{id}\t\\N\t1\n")).error;
+            error.is_none_or(|(code, _)| is_new(&code))
         }
     }
 }
 
-fn each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_is_a_duplicate(cluster: Cluster) {
+fn each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_counts_once(cluster: Cluster) {
     let mut meter = Meter::on(cluster, &[STREAM, TOTAL]);
     let before = time_text(now_ms());
-    (0..DOORS).for_each(|door| send(&mut meter, door, door));
+    (0..DOORS).for_each(|door| assert!(send(&mut meter, door, door)));
     let arrived = format!(
         "SELECT count(*) FROM usage WHERE time BETWEEN '{before}' AND '{}'",
         time_text(now_ms())
@@ -58,17 +63,16 @@ fn each_door_gives_the_time_of_arrival_and_a_retry_at_any_door_is_a_duplicate(cl
     let first = meter.csv(EVENTS);
     meter.csv("VACUUM usage");
     for id in 0..DOORS {
-        send(&mut meter, id, id);
-        send(&mut meter, (id + 1) % DOORS, id);
+        for door in [id, (id + 1) % DOORS] {
+            // A statement says that its key is taken.
+            assert_eq!(send(&mut meter, door, id), door < 2);
+        }
     }
     assert_eq!(meter.csv(EVENTS), first);
     assert_eq!(meter.csv("FROM total"), [DOORS.to_string()]);
     meter.events(&["stop", "--wait"]);
     let counts = meter.events(&["status", "--json"]).json()["events"].take();
-    assert_eq!(
-        ["counted", "duplicates", "dead"].map(|count| &counts[count]),
-        [DOORS, 2 * DOORS, 0]
-    );
+    assert_eq!(["counted", "duplicates", "dead"].map(|count| &counts[count]), [DOORS, 4, 0]);
     meter.events(&["check"]);
 }
 
@@ -100,7 +104,7 @@ fn statements_keep_the_time_that_an_event_has_got(cluster: Cluster) {
         "{}; INSERT INTO copied SELECT * FROM usage",
         shown.replace("usage", "copied").trim_end_matches(';')
     ));
-    meter.csv("INSERT INTO copied (id, n) VALUES ('b', 1000)");
+    meter.csv("INSERT INTO copied (id, n) VALUES ('b', 1000) ON CONFLICT DO NOTHING");
     assert_eq!(meter.csv(&EVENTS.replace("usage", "copied")), first);
     let default = "SELECT column_default FROM information_schema.columns WHERE table_name = 'usage' AND column_name = 'time'";
     assert_eq!(meter.csv(default), ["now()"]);
@@ -142,7 +146,7 @@ fn only_the_time_of_events_has_a_default(cluster: Cluster) {
         ("(t text DEFAULT now())", "make it a timestamp"),
         ("(t timestamp DEFAULT now() PRIMARY KEY)", "a retry would get another time"),
         ("(t timestamp DEFAULT now()) WITH (arrival = true)", "choose one"),
-        ("(t timestamp DEFAULT now(), n bigint DEFAULT 1)", "only DEFAULT now()"),
+        ("(t timestamp DEFAULT now(), n text DEFAULT 'a')", "only DEFAULT now()"),
     ] {
         meter.sql(&format!("CREATE STREAM other {rest}")).run().exits(2, &[why]);
     }

@@ -89,12 +89,12 @@ fn changes_by_key_equal_those_of_a_temporary_table() {
     assert_eq!(brief, staged);
 }
 
-/// The customer `a` has more rows than a chunk, and one event fails in the view.
+/// The customer `a` has more rows than a chunk, and the event of the customer `7` fails in the view.
 const METER: [&str; 3] = [
     "CREATE STREAM usage (id bigint PRIMARY KEY, time timestamptz, name text, k bigint, n bigint) WITH (time = 'time')",
     "CREATE MATERIALIZED VIEW hourly AS SELECT date_trunc('hour', time) AS hour, name, k, sum(n) AS n, sum(100 / n) AS share
      FROM usage GROUP BY ALL",
-    "INSERT INTO usage SELECT i, timestamp '2024-03-31' + i % 48 * interval '1 hour', CASE WHEN i % 9 = 0 THEN 'b' ELSE 'a' END,
+    "INSERT INTO usage SELECT i, timestamp '2024-03-31' + i % 48 * interval '1 hour', CASE WHEN i = 0 THEN '7' WHEN i % 9 = 0 THEN 'b' ELSE 'a' END,
      i % 1401, i FROM generate_series(0, 9999) AS numbers (i)",
 ];
 

@@ -79,22 +79,23 @@ fn an_import_is_all_or_nothing_and_a_copy_is_faithful(cluster: Cluster) {
     meter.sql(import).run().exits(2, &["nothing was stored"]);
     assert_eq!(meter.csv("SELECT count(*) FROM usage"), ["0"]);
     meter.write("history.csv", &format!("source,id,time,subject,tokens\n{history}"));
-    meter.csv(&[import, import].join(";"));
+    meter.csv(import);
+    meter.sql(import).run().exits(2, &["23505"]);
+    meter.sql(&format!("{import} ON CONFLICT DO NOTHING")).run().exits(0, &["inserted 0 rows"]);
     assert_eq!(meter.csv("SELECT * FROM totals"), ["acme,20000"]);
 
     let mut event = prompt(1, "11-05T10:00", "birch", 5);
     event["region"] = "eu".into();
     meter.post(&[event]);
     meter.csv(&usage("horizon = '1d'").replace("usage", "copy"));
-    meter.csv("INSERT INTO copy SELECT u.* FROM usage AS u WHERE EXISTS (FROM usage EXCEPT FROM copy); INSERT INTO copy FROM usage; ALTER STREAM copy ADD region text");
+    meter.csv("INSERT INTO copy SELECT u.* FROM usage AS u WHERE EXISTS (FROM usage EXCEPT FROM copy); INSERT INTO copy FROM usage ON CONFLICT DO NOTHING; ALTER STREAM copy ADD region text");
     assert_eq!(
         meter.csv("SELECT count(*), sum(tokens), max(region) FROM copy"),
         ["10001,20005,eu"]
     );
 
     meter.write("versions.csv", "id,time\n6.1,2024-11-05 10:00:00\n");
-    let joined =
-        "INSERT INTO copy (source, id, time) SELECT 'v', 'x-' || id, time FROM 'versions.csv'";
+    let joined = "INSERT INTO copy (source, id, time, tokens) SELECT 'v', 'x-' || id, time, 0 FROM 'versions.csv'";
     meter.sql(joined).run().exits(0, &["--types 'id=text'"]);
 }
 
@@ -104,7 +105,7 @@ fn statements_say_that_retired_windows_are_beyond_their_reach() {
     meter.post(&[prompt(1, "11-01T10:00", "acme", 1)]);
     meter.post(&[prompt(2, "11-20T10:00", "acme", 2)]);
     meter.await_retirement(1);
-    let old = "INSERT INTO usage (source, id, time) VALUES ('api', '1', '2024-11-01 10:00:00')";
+    let old = "INSERT INTO usage (source, id, time, tokens) VALUES ('api', '1', '2024-11-01 10:00:00', 1)";
     meter
         .sql(old)
         .run()

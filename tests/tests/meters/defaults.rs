@@ -93,11 +93,7 @@ fn only_the_rows_that_lack_an_event_fail(cluster: Cluster) {
         ["FROM shares", "SELECT sum(share) FROM shares WHERE who = 'acme'", "CREATE SNAPSHOT bill"]
     {
         let answer = meter.ask(failing);
-        assert!(
-            answer.status == 400 && answer.body.contains("division by zero"),
-            "{}",
-            answer.body
-        );
+        assert!(answer.status == 400 && answer.body.contains("divides by zero"), "{}", answer.body);
     }
     assert_eq!(meter.csv("SELECT share FROM shares WHERE who = 'zeta'"), ["25"]);
     assert_eq!(meter.csv("SELECT share FROM shares WHERE day >= '2024-11-02'"), ["20"]);

@@ -31,9 +31,9 @@ const COLUMNS: [(&str, &str, &[&str]); 9] = [
     ),
     ("code text", "code", &["7.1", "7.10", "1e3", "+4", "12345678901234567890"]),
     ("note text", "note", &["TRUE", "true", "a, \"b\"\nc", " é ", "2025-01-02", "NULL"]),
-    ("tokens bigint AS (data.tokens)", "data.tokens", &["0", "-7", "007", "9007199254740993"]),
-    ("cost numeric", "cost", &["4.7E-9", "9876543.2109876543", "-1.50", "0.1"]),
-    ("price decimal(18, 6)", "price", &["0.000001", "1.5", "123456789012.123456", "2"]),
+    ("tokens bigint AS (data.tokens) NULL", "data.tokens", &["0", "-7", "007", "9007199254740993"]),
+    ("cost numeric NULL", "cost", &["4.7E-9", "9876543.2109876543", "-1.50", "0.1"]),
+    ("price decimal(18, 6) NULL", "price", &["0.000001", "1.5", "123456789012.123456", "2"]),
     ("seen timestamp FORMAT 'unix'", "seen", &["1740787200", "1740787200.5", "0"]),
     ("day date FORMAT '%m/%d/%Y'", "day", &["08/17/2022", "01/02/2022", "3/4/2022"]),
     ("paid boolean", "paid", &["true", "FALSE"]),
@@ -124,7 +124,7 @@ fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
 }
 
 fn a_published_table_keeps_what_fits_no_column(cluster: Cluster) {
-    let stream = "CREATE STREAM usage (id text PRIMARY KEY, time timestamp, n bigint, hours jsonb) WITH (time = 'time')";
+    let stream = "CREATE STREAM usage (id text PRIMARY KEY, time timestamp, n bigint NULL, hours jsonb) WITH (time = 'time')";
     let meter = Meter::on(cluster, &[stream]);
     meter.write("a.csv", "ID;Time;n;zip\nx;2025-03-02 10:00;1;0.10\ny;2025-03-01 10:00;many;7\n");
     let told =

@@ -19,7 +19,7 @@ pub(super) fn usage(options: &str) -> String {
     format!(
         "CREATE STREAM usage (
            source text, id text, time timestamp, type text, subject text,
-           model text AS (data.model), tokens bigint AS (data.tokens), price decimal(18, 6) AS (data.price),
+           model text AS (data.model), tokens bigint AS (data.tokens), price decimal(18, 6) AS (data.price) NULL,
            PRIMARY KEY (source, id)
          ) WITH (time = 'time', {options})"
     )

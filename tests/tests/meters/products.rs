@@ -131,8 +131,8 @@ fn cloud_events_count_once_in_every_mode(cluster: Cluster) {
         );
     }
     refusal(&product.post(EVENTS, &[JSON], format!("[{},", event("x"))), 400);
-    assert_eq!(product.meter.csv("SELECT sum(n) FROM usage"), ["5.10000000000000000000001"]);
-    assert_eq!(counts(&product.meter), [12, 6, 0]);
+    assert_eq!(product.meter.csv("SELECT sum(n) FROM usage"), ["6.10000000000000000000001"]);
+    assert_eq!(counts(&product.meter), [24, 7, 6]);
 }
 
 fn openmeter_reads_encoded_data_and_takes_the_zero_time_for_none(cluster: Cluster) {
@@ -208,7 +208,7 @@ fn lago_gets_its_events_back_and_its_own_refusals(cluster: Cluster) {
     }
     assert_eq!(refusal(&product.post(BATCH, &[JSON], json!({ "events": 7 })), 400)["status"], 400);
     refusal(&batch(&vec![json!({}); 10_001]), 413);
-    assert_eq!(counts(&product.meter), [5, 3, 0]);
+    assert_eq!(counts(&product.meter), [20, 4, 10]);
 }
 
 fn both_versions_of_stripe_give_one_event(cluster: Cluster) {
@@ -273,7 +273,7 @@ fn both_versions_of_stripe_give_one_event(cluster: Cluster) {
         product.meter.csv("SELECT customer, sum(value) FROM usage GROUP BY ALL"),
         ["café & co,225"]
     );
-    assert_eq!(counts(&product.meter), [12, 9, 0]);
+    assert_eq!(counts(&product.meter), [22, 9, 10]);
     let ended = product.post(V1, &[FORM], form);
     assert_eq!((ended.status, ended.header("stripe-should-retry")), (409, Some("false")));
 }
@@ -317,7 +317,7 @@ fn only_the_token_of_a_publisher_for_one_stream_is_taken(cluster: Cluster) {
             );
         }
     }
-    assert!(refusal(&send("/v1/customers", &product.token), 403)["error"]["message"].is_string());
+    assert!(refusal(&send("/v1/customers", &product.token), 404)["error"]["message"].is_string());
     let user = format!("{}:", &product.token["Bearer ".len()..]);
     let basic = format!("Basic {}", data_encoding::BASE64.encode(user.as_bytes()));
     assert_eq!(

@@ -82,7 +82,8 @@ fn views_that_are_added_later_have_all_events(cluster: Cluster) {
     meter.csv("CREATE TABLE tiers AS SELECT 'acme' AS subject, 'gold' AS tier");
     let by_tier =
         "SELECT tier, sum(tokens) AS n FROM usage LEFT JOIN tiers USING (subject) GROUP BY ALL";
-    assert_eq!(view("by_tier", by_tier), ["gold,95", ",32"]);
+    meter.csv(&format!("CREATE MATERIALIZED VIEW by_tier WITH (tables = 'frozen') AS {by_tier}"));
+    assert_eq!(meter.csv("FROM by_tier"), ["gold,95", ",32"]);
     meter.csv("DROP TABLE tiers");
     meter.post(&[prompt(8, "11-02T08:00", "acme", 128)]);
     let both =
@@ -158,12 +159,10 @@ fn bad_values_are_reported_and_count_once_their_column_is_corrected(cluster: Clu
     let mut precise = prompt(9, "11-30T23:10", "cedar", 10);
     precise["data"]["price"] = json!("0.00000001");
     meter.post(&[prompt(8, "11-30T23:10", "cedar", 0), precise]);
-    let warned = "the view 'shares' leaves out 1 event";
-    assert_eq!(
-        meter.sql("SELECT n FROM shares").run().exits(0, &[warned, "zero"]).stdout,
-        "n\n7\n"
-    );
-    assert!(meter.ask("FROM shares").json()["warnings"][0].as_str().unwrap().contains(warned));
+    meter
+        .sql("SELECT n FROM shares")
+        .run()
+        .exits(2, &["the view 'shares' would lack events", "zero"]);
     let calls = "SELECT calls FROM hourly WHERE subject = 'cedar'";
     let unaffected = meter.ask(calls).json();
     assert_eq!([&unaffected["rows"], &unaffected["warnings"]], [&json!([[1]]), &json!([])]);

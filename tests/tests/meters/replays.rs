@@ -55,7 +55,12 @@ fn a_replay_displaces_no_correction_and_marks_its_letters(cluster: Cluster) {
 fn replays_side_by_side_count_a_letter_once_at_the_time_of_its_arrival(cluster: Cluster) {
     let with_ids = usage("arrival = true, horizon = '1ms'");
     let meter = Meter::on(cluster, &["SELECT 1"]);
-    for stream in [with_ids.replace("PRIMARY KEY (source, id)", "note text"), with_ids] {
+    for stream in [
+        with_ids
+            .replace("PRIMARY KEY (source, id)", "note text")
+            .replace("arrival", "id = false, arrival"),
+        with_ids,
+    ] {
         meter.csv(&format!("DROP STREAM IF EXISTS usage; {stream}"));
         for id in [1, 2] {
             meter.publish(&[prompt(id, "05-05T08:00", "acme", 4.5)], &["--max-rejects", "1"]);

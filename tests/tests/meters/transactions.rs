@@ -15,6 +15,7 @@ tests::share_cluster!(
         callers_at_the_same_time_keep_within_a_credit_and_a_limit,
         a_transaction_reads_its_own_events_and_commits_all_or_nothing,
         an_upsert_from_a_snapshot_undoes_a_delete,
+        events_return_whole_from_a_snapshot,
         an_upsert_changes_one_event_and_counts_no_retired_one_again,
         a_statement_on_a_stream_happens_once_under_an_idempotency_key,
         snapshots_and_replacements_succeed_beside_refreshes,
@@ -86,12 +87,10 @@ fn a_retry_costs_nothing_and_an_overdraft_stores_no_event(cluster: Cluster) {
         UPDATE credits SET balance = balance + cost FROM refunded WHERE credits.subject = refunded.subject",
     );
     assert_eq!(meter.rows(&spending("a", 30)), json!([]));
-    assert!(
-        meter
-            .ask(&format!("INSERT INTO usage VALUES {} RETURNING id", row("a", 1)))
-            .body
-            .contains("23505")
-    );
+    // A plain INSERT asks for the key again.
+    assert_eq!(meter.csv(&format!("INSERT INTO usage VALUES {} RETURNING id", row("a", 1))), ["a"]);
+    assert_eq!(meter.csv("FROM spent"), ["acme,18"]);
+    meter.csv("DELETE FROM usage WHERE id = 'a'");
     assert_eq!(
         meter.csv("SELECT balance, cost FROM credits JOIN spent USING (subject)"),
         ["90,17"]
@@ -137,7 +136,7 @@ fn a_transaction_reads_its_own_events_and_commits_all_or_nothing(cluster: Cluste
     let [old, a, b, c] =
         [("old", 64), ("a", 2), ("b", 4), ("c", 8)].map(|(id, cost)| row(id, cost));
     let changes = format!(
-        "BEGIN; INSERT INTO usage VALUES {old}, {a}, {b}; SAVEPOINT early; INSERT INTO usage VALUES {c}; ROLLBACK TO early;
+        "BEGIN; INSERT INTO usage VALUES {old}, {a}, {b} ON CONFLICT DO NOTHING; SAVEPOINT early; INSERT INTO usage VALUES {c}; ROLLBACK TO early;
         DELETE FROM usage WHERE id = 'a'; UPDATE usage SET cost = cost * 10;
         INSERT INTO notes SELECT time, id FROM usage; DELETE FROM notes WHERE note = 'old';
         UPDATE credits SET balance = balance - (SELECT sum(cost) FROM usage WHERE time < '2024-11-06');"
@@ -154,7 +153,7 @@ fn a_transaction_reads_its_own_events_and_commits_all_or_nothing(cluster: Cluste
         meter.ask(&format!("{changes} SELECT * FROM spent; COMMIT")).body.contains("COMMIT first")
     );
     assert_eq!(meter.csv(state), ["100,1,"]);
-    meter.sql(&format!("{changes} COMMIT")).run().exits(0, &["1 of these rows do not count"]);
+    meter.sql(&format!("{changes} COMMIT")).run().ok();
     assert_eq!(meter.csv(state), ["50,50,b"]);
 
     // Posts change no view and no event within a transaction.
@@ -191,6 +190,25 @@ fn an_upsert_from_a_snapshot_undoes_a_delete(cluster: Cluster) {
     );
     assert_eq!(meter.csv("FROM spent"), ["acme,7"]);
     meter.events(&["check"]);
+}
+
+fn events_return_whole_from_a_snapshot(cluster: Cluster) {
+    let meter = Meter::on(cluster, &SCHEMA[..1]);
+    let mut keyed = event("a", "10:00", 1);
+    keyed["key"] = json!("k1");
+    meter.post(&[keyed, event("b", "10:00", 2)]);
+    meter.csv("CREATE SNAPSHOT whole");
+    let columns = meter.sql("FROM usage AT (SNAPSHOT => 'whole')").run().ok().stdout;
+    assert_eq!(columns.lines().next(), Some("id,time,subject,cost"));
+    let add_key = "ALTER STREAM usage ADD COLUMN key text";
+    for mistake in [format!("DROP STREAM usage; {}", SCHEMA[0]), "DELETE FROM usage".to_owned()] {
+        meter.csv(&mistake);
+        meter.csv(
+            "INSERT INTO usage SELECT * FROM usage AT (SNAPSHOT => 'whole') WHERE usage.cost = 1",
+        );
+        assert_eq!(meter.csv(&format!("{add_key}; SELECT id, key FROM usage")), ["a,k1"]);
+        meter.csv("ALTER STREAM usage DROP COLUMN key");
+    }
 }
 
 fn an_upsert_changes_one_event_and_counts_no_retired_one_again(cluster: Cluster) {
@@ -287,6 +305,9 @@ fn an_insert_fails_for_each_kind_of_repeat_and_brings_a_deleted_key_back(cluster
         text(&["posted"], 1_000)
     ));
     meter.post(&[event("posted", "10:00", 1), event("b", "10:01", 1)]);
+    meter.post(&[event("c", "10:01", 500)]);
+    let letters = meter.csv("SELECT left(reason, 8) FROM dead_letters('usage')");
+    assert_eq!(letters, ["conflict"]);
     assert_eq!(meter.csv("FROM spent"), ["acme,1111"]);
     assert_eq!(meter.csv("SELECT sum(cost) FROM usage"), ["1111"]);
     meter.events(&["check"]);

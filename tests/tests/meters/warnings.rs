@@ -51,10 +51,9 @@ fn views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read(cluste
         "ALTER STREAM usage ADD tokens bigint AS (data.tokens); ALTER STREAM usage ADD exact decimal(9, 1) AS (data.tokens);
          {TOTALS}; CREATE MATERIALIZED VIEW whole AS SELECT sum(exact) AS tokens FROM usage"
     ));
-    let of_view =
-        "1 event, wholly or in part: a stored value of the added column 'tokens' is no bigint";
+    let misfit = "a stored value of the added column 'tokens' is no bigint";
+    meter.sql("SELECT tokens FROM totals").run().exits(2, &["would lack events", misfit]);
     for (query, row, warning) in [
-        ("SELECT tokens FROM totals", json!([2]), Some(of_view)),
         ("FROM whole", json!([902.5]), None),
         ("SELECT sum(tokens), count(*) FROM usage", json!([2, 3]), Some("1 stored value as null")),
         ("SELECT count(*) FROM usage WHERE tokens > 5", json!([0]), Some("'tokens'")),
@@ -66,4 +65,6 @@ fn views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read(cluste
     meter.events(&["stop", "--wait"]);
     assert_eq!(meter.events(&["check", "--json"]).json()["views"][0]["unreadable"], 1);
     check(&meter, "SELECT sum(tokens) FROM usage", &json!([2]), Some("1 stored value"));
+    // Nothing can correct the event any more.
+    check(&meter, "SELECT tokens FROM totals", &json!([2]), Some(misfit));
 }

@@ -142,7 +142,9 @@ fn await_followed(cluster: &Released, view: &str) {
 /// Sends the events and the statements with which the release went on.
 fn go_on(cluster: &Released, send: impl Fn(&[u8])) {
     send(&std::fs::read(cluster.path("inputs/more-usage.ndjson")).unwrap());
-    cluster.cortado(&["sql", "-f", &path_text(&cluster.path("inputs/more.sql"))]).run().ok();
+    // The first statement repeats a key, so it gets the changelog's upgrade step.
+    let statements = std::fs::read_to_string(cluster.path("inputs/more.sql")).unwrap();
+    csv(cluster, &statements.replacen(';', " ON CONFLICT DO NOTHING;", 1));
     assert_answers(cluster, "continued");
 }
 

@@ -27,12 +27,21 @@ pub(super) fn assert_answers(cluster: &Released, folder: &str) {
     for name in names {
         let [query, old] = ["sql", "csv"]
             .map(|kind| answers::text(cluster, &format!("sql/{folder}/{name}.{kind}")));
+        if query.contains("FROM failing") {
+            accept_failures(cluster);
+        }
         assert_eq!(csv(cluster, &query), old, "{query}");
     }
 }
 
+/// The changelog's upgrade step for the view that leaves events out.
+fn accept_failures(cluster: &Released) {
+    csv(cluster, "ALTER MATERIALIZED VIEW failing ACKNOWLEDGE WARNINGS");
+}
+
 pub(super) fn tables_streams_and_views_are_as_they_were(cluster: &Released) {
     cluster.start_all();
+    cluster.cortado(&["sql", "FROM failing"]).run().exits(2, &["would lack events"]);
     also_after_a_restart(cluster, || {
         assert_answers(cluster, "stored");
         let show =
@@ -41,11 +50,7 @@ pub(super) fn tables_streams_and_views_are_as_they_were(cluster: &Released) {
         await_keeps("the catalog", &old, &["error"], || {
             cluster.cortado(&["sql", show, "--format", "ndjson"]).run().ok().json_lines().into()
         });
-        for (view, warning) in [
-            ("failing", "leaves out"),
-            ("sliding", "lacks the windows"),
-            ("regions", "lacks the events"),
-        ] {
+        for (view, warning) in [("sliding", "lacks the windows"), ("regions", "lacks the events")] {
             cluster.cortado(&["sql", &format!("SELECT * FROM {view}")]).run().exits(0, &[warning]);
         }
     });
@@ -94,6 +99,7 @@ pub(super) fn loads_and_a_query_go_on_and_tables_change(cluster: &Released) {
 
 pub(super) fn a_backup_and_a_snapshot_have_all_of_it(cluster: &Released) {
     cluster.start_all();
+    accept_failures(cluster);
     let (target, sales) =
         (path_text(&cluster.path("backups")), csv(cluster, "CREATE SNAPSHOT released; FROM sales"));
     for object in cluster.json(&["backup", "create", &target])["objects"].as_array().unwrap() {

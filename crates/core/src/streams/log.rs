@@ -97,6 +97,7 @@ impl StreamLog {
             }
             Acknowledgement::Late(_) => {}
             Acknowledgement::View(view, gaps) => self.views.acknowledge(view, &gaps),
+            Acknowledgement::Failures(view, panes) => self.views.accept(view, [panes]),
         }
     }
 

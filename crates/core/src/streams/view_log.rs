@@ -1,6 +1,7 @@
 //! The views of a stream, as its job log has them. The entries may come in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use cortado_engine::view::View;
@@ -94,6 +95,8 @@ pub struct ViewLog {
     pub(super) version: u32,
     /// The gaps of which queries do not warn, each under the last id of its view.
     acknowledged: BTreeMap<ViewId, ViewGaps>,
+    /// Likewise, each acknowledgement of failed events. A later one repeats earlier ones, so they are never added up.
+    accepted: BTreeMap<ViewId, BTreeSet<BTreeMap<i64, u64>>>,
 }
 
 impl ViewLog {
@@ -134,6 +137,28 @@ impl ViewLog {
         if let Some(gaps) = self.acknowledged.remove(&old) {
             self.acknowledge(new, &gaps);
         }
+        if let Some(failures) = self.accepted.remove(&old) {
+            self.accept(new, failures);
+        }
+    }
+
+    pub(crate) fn accept(
+        &mut self,
+        id: ViewId,
+        failures: impl IntoIterator<Item = BTreeMap<i64, u64>>,
+    ) {
+        self.accepted.entry(self.last_heir(id)).or_default().extend(failures);
+    }
+
+    /// How many failed events of these times a view may lack.
+    pub fn acknowledged_failures(&self, id: ViewId, times: &Range<i64>) -> u64 {
+        let within = |panes: &BTreeMap<i64, u64>| {
+            let own = panes.iter().filter(|(start, _)| times.contains(start));
+            own.fold(0, |sum: u64, (_, events)| sum.saturating_add(*events))
+        };
+        let retired = self.acknowledged(id).filter(|_| times.start == i64::MIN);
+        let all = self.accepted.get(&id).into_iter().flatten().map(within);
+        all.chain(retired.map(|gaps| gaps.failed)).max().unwrap_or(0)
     }
 
     pub(crate) fn acknowledge(&mut self, id: ViewId, gaps: &ViewGaps) {

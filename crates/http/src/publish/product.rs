@@ -54,8 +54,8 @@ pub(super) fn translate(
         Product::OpenMeter => take_all(openmeter::events(text, limits)?, openmeter::checked),
         Product::Lago => take_all(vec![lago::event(text)?], lago::checked),
         Product::LagoBatch => take_all(lago::events(text, limits)?, lago::checked),
-        Product::StripeV1 => take(text, stripe::of_form(text, plan, sender)),
-        Product::StripeV2 => take(text, stripe::of_json(text, plan, sender)?),
+        Product::StripeV1 => take(&sender.as_sent(text), stripe::of_form(text, plan, sender)),
+        Product::StripeV2 => take(&sender.as_sent(text), stripe::of_json(text, plan, sender)?),
     }
     Ok((framed, Translation { product, events }))
 }

@@ -302,7 +302,11 @@ async fn add_letters(
     wanted.check(txn, stream.target()).await?;
     let sheet = match cx.only_binds {
         true => Sheet::new(Layout::of_letters()),
-        false => open_letters(&*port, &stream).await?,
+        false => {
+            // Only a fold finds conflicts.
+            txn.barrier(&stream, cx.listener).await?;
+            open_letters(&*port, &stream).await?
+        }
     };
     let Packed { table, blocks } = sheet.pack(&txn.me())?;
     txn.keep_private(blocks);

@@ -11,7 +11,7 @@ use super::definers::add_query;
 use super::wanted::{Wanted, may_query_events};
 use crate::relation::Relation;
 use crate::snapshot::Member;
-use crate::sources::Sources;
+use crate::sources::{EVENTS_OF, Sources};
 use crate::{Kind, StatementContext, Transaction};
 use cortado_rights::Target;
 
@@ -23,7 +23,9 @@ pub(super) async fn add_member(
     at: AtSnapshot<'_>,
     sources: &mut Sources,
 ) -> Result<(), Error> {
-    let at = AtSnapshot { name: at.name.strip_prefix(PUBLIC).unwrap_or(at.name), ..at };
+    let (name, is_copy) =
+        at.name.strip_prefix(EVENTS_OF).map_or((at.name, false), |name| (name, true));
+    let at = AtSnapshot { name: name.strip_prefix(PUBLIC).unwrap_or(name), ..at };
     let Some(listed) = txn.snapshot_named(at.snapshot).await? else {
         txn.check_complete().await?;
         return Err(no_such_snapshot(at.snapshot));
@@ -36,7 +38,7 @@ pub(super) async fn add_member(
     };
     let is_whole = access.reads_all() || access.owns(listed.target());
     let found = snapshot.find(access.name(), at);
-    let found = found.map(|member| (member.clone(), snapshot.table(member, key).stored()));
+    let found = found.map(|member| (member.clone(), snapshot.table(member, key, is_copy).stored()));
     let (member, rows) = match found {
         Ok(found) => found,
         Err(error) if is_whole => return Err(error),
@@ -98,6 +100,9 @@ pub(super) async fn add_member(
     sources
         .full_names
         .insert(key.to_owned(), AtSnapshot { name: member.full_name(), snapshot }.to_string());
+    if is_copy {
+        sources.copied = Some(member);
+    }
     Ok(())
 }
 

@@ -206,7 +206,7 @@ async fn add_earlier_members(txn: &mut Transaction, snapshot: &mut Snapshot) -> 
             {
                 let (query, full_names) = (member.query_at(&earlier), vec![alias.clone()]);
                 let copy = Member { name: alias, full_names, query, ..member.clone() };
-                snapshot.add(copy, &other.table(member, &name));
+                snapshot.add(copy, &other.table(member, &name, true));
             }
         }
     }

@@ -49,7 +49,7 @@ pub(crate) enum Form {
 /// What a line does to the events with its id.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// It has no key, so its place is its id.
+    /// It counts like a post.
     Inserts,
     /// It is new, and counts whatever was posted or deleted.
     Outranks,

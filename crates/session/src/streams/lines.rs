@@ -13,7 +13,7 @@ use cortado_protocol::wide_hash;
 use cortado_sdk::Error;
 use cortado_sdk::publisher::now_ms;
 use cortado_stream::statement::{RECORD_BYTES, Record, Target};
-use cortado_stream::time_text;
+use cortado_stream::{StreamPlan, time_text};
 
 use super::events::{Effect, Event};
 use super::events::{INDEXED, too_many};
@@ -41,6 +41,7 @@ pub(crate) struct Lines {
     open: (String, usize),
     /// Whether each line has to say when it has arrived.
     has_arrival_times: bool,
+    has_key: bool,
     ids: Arc<Mutex<Ids>>,
     pub(crate) events: u64,
     /// In a group, the kinds of statements and the number of events of each earlier transaction.
@@ -68,10 +69,11 @@ pub(crate) fn key_of(id: &str) -> u64 {
 }
 
 impl Lines {
-    pub(crate) fn new(folder: &Path, has_arrival_times: bool) -> Self {
+    pub(crate) fn new(folder: &Path, plan: &StreamPlan) -> Self {
         Self {
             folder: folder.to_owned(),
-            has_arrival_times,
+            has_arrival_times: plan.has_arrival_times(),
+            has_key: !plan.id_fields().is_empty(),
             oldest_ms: i64::MAX,
             ..Self::default()
         }
@@ -108,7 +110,8 @@ impl Lines {
             ids.all.retain(|(.., number), _| *number < self.events);
         }
         let taken = match effect {
-            Effect::Outranks if self.events < INDEXED => Some(Taken::ByEvent),
+            _ if !self.has_key => None,
+            Effect::Inserts | Effect::Outranks if self.events < INDEXED => Some(Taken::ByEvent),
             Effect::Deletes if self.events < TOMBSTONES => Some(Taken::ByTombstone),
             _ => None,
         };

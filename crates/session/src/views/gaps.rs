@@ -20,12 +20,12 @@ pub(crate) fn check_whole(
     snapshot: &Snapshot,
     range: &KeyRange,
 ) -> Result<(), Error> {
-    let is_read = |FailedEvents { times, keys, .. }: &FailedEvents| {
+    let is_read = |FailedEvents { times, keys, is_acknowledged, .. }: &FailedEvents| {
         let has_key = |prefix: &Vec<u8>| {
             let own = view.first_key().hash_of(prefix);
             keys.as_ref().zip(own).is_none_or(|(keys, own)| keys.contains(&own))
         };
-        reaches(view, range, times) && range.prefixes.iter().any(has_key)
+        !is_acknowledged && reaches(view, range, times) && range.prefixes.iter().any(has_key)
     };
     let Some(failed) = snapshot.failed.get(id).into_iter().flatten().find(|failed| is_read(failed))
     else {
@@ -35,19 +35,16 @@ pub(crate) fn check_whole(
     let why = status.and_then(|status| status.error.as_deref()).unwrap_or("its query has failed");
     let (start, end) = (failed.times.start, time_text(failed.times.end));
     let (times, advice) = match start {
-        i64::MIN => (
-            format!("before {end}"),
-            format!(
-                "They are retired: ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows without them"
-            ),
-        ),
+        i64::MIN => (format!("before {end}"), "They are retired"),
         _ => (
             format!("between {} and {end}", time_text(start)),
-            "UPDATE or DELETE these events, or replace the view by one with a guard".to_owned(),
+            "UPDATE or DELETE these events, or replace the view by one with a guard",
         ),
     };
-    let message =
-        format!("rows of the view '{name}' would lack events {times}; for one, {why}. {advice}");
+    let message = format!(
+        "rows of the view '{name}' would lack events {times}; for one, {why}. {advice}. \
+         ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows without them"
+    );
     Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
 }
 

@@ -1,7 +1,7 @@
 //! What scripts can't say about changes inside `WITH`, and about `FOR UPDATE`.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{Parameter, SqlState};
+use cortado_engine::sql::Parameter;
 use cortado_session::{Answer, Options, Script, Session};
 
 use crate::bench::run;
@@ -31,15 +31,14 @@ async fn each_part_gives_its_parameters_their_types() {
 }
 
 #[tokio::test]
-async fn an_idempotency_key_covers_all_parts_of_a_statement_without_rows() {
+async fn an_idempotency_key_covers_all_parts_of_a_statement() {
     let mut session = Session::in_process(Options::default());
     run(&mut session, "CREATE TABLE t (n bigint)", &()).await.unwrap();
     let mut session = session.idempotent(Some("key".to_owned()));
     let with = "WITH a AS (INSERT INTO t VALUES (1) RETURNING n)";
-    let refusal = run(&mut session, &format!("{with} FROM a"), &()).await.unwrap_err();
-    assert_eq!(refusal.code(), SqlState::UNSUPPORTED);
+    let both = format!("{with} INSERT INTO t SELECT n + 1 FROM a RETURNING n");
     for _ in 0..2 {
-        run(&mut session, &format!("{with} INSERT INTO t SELECT n + 1 FROM a"), &()).await.unwrap();
+        assert_eq!(csv(&mut session, &both).await, "n\n2\n");
     }
     assert_eq!(csv(&mut session, "FROM t").await, "n\n1\n2\n");
 }

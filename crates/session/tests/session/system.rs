@@ -59,13 +59,9 @@ async fn describing_returning_changes_nothing() {
 
 #[tokio::test]
 async fn an_idempotency_key_refuses_what_it_could_not_repeat() {
-    for sql in
-        ["CREATE TEMP TABLE t (n bigint)", "CREATE TABLE t (n bigint); DELETE FROM t RETURNING n"]
-    {
-        let mut session =
-            Session::in_process(Options::default()).idempotent(Some("key".to_owned()));
-        assert_eq!(run(&mut session, sql, &()).await.unwrap_err().code(), SqlState::UNSUPPORTED);
-    }
+    let mut session = Session::in_process(Options::default()).idempotent(Some("key".to_owned()));
+    let refusal = run(&mut session, "CREATE TEMP TABLE t (n bigint)", &()).await.unwrap_err();
+    assert_eq!(refusal.code(), SqlState::UNSUPPORTED);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use sqlparser::keywords::Keyword::{
     WORK,
 };
 use sqlparser::parser::Parser;
-use sqlparser::tokenizer::Token;
+use sqlparser::tokenizer::{Span, Token};
 
 use super::{Problem, Reader, Statement};
 use crate::binder::schema::parts_of;
@@ -154,21 +154,30 @@ impl Reader<'_> {
             })
         };
         let query = if self.takes(&[DEFAULT, VALUES]) { None } else { Some(self.text_of(parse)?) };
-        let whole_rows = source.zip(query.as_ref()).and_then(|((whole, has_alias), query)| {
-            let (schema, name) = parts_of(&whole)?;
-            let [first, from, to] = [whole.span().start, name.span.start, name.span.end]
-                .map(|at| self.script.between(start, at).len());
-            let behind = if has_alias {
-                query.text.get(to..)?.to_owned()
-            } else {
-                format!(" AS {}", query.text.get(from..)?)
-            };
-            Some(WholeRows {
-                name: schema.map(|schema| key_prefix(&schema.value)).unwrap_or_default()
-                    + &catalog_key(&name.value),
-                around: [query.text.get(..first)?.to_owned(), behind],
-            })
-        });
+        let whole_rows =
+            source.zip(query.as_ref()).and_then(|((whole, has_alias, snapshot), query)| {
+                let (schema, name) = parts_of(&whole)?;
+                let [first, from, to] = [whole.span().start, name.span.start, name.span.end]
+                    .map(|at| self.script.between(start, at).len());
+                // An alias follows the parenthesis of a snapshot.
+                let end = match snapshot.map(|name| self.script.between(start, name.end).len()) {
+                    Some(name_end) => name_end + query.text.get(name_end..)?.find(')')? + 1,
+                    None => to,
+                };
+                let (own, version, rest) =
+                    (query.text.get(from..to)?, query.text.get(to..end)?, query.text.get(end..)?);
+                let behind = if has_alias {
+                    format!("{version}{rest}")
+                } else {
+                    format!("{version} AS {own}{rest}")
+                };
+                Some(WholeRows {
+                    is_at_snapshot: snapshot.is_some(),
+                    name: schema.map(|schema| key_prefix(&schema.value)).unwrap_or_default()
+                        + &catalog_key(&name.value),
+                    around: [query.text.get(..first)?.to_owned(), behind],
+                })
+            });
         let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
         let returning = self.returning(&alias, false)?;
         Ok(Insert {
@@ -313,10 +322,10 @@ fn calls_set<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
     false
 }
 
-/// The table of a query that selects [`WholeRows`], and whether it has an alias. It only finds that table: the binder gets
+/// The table of a query that selects [`WholeRows`], whether it has an alias, and where its snapshot is named. It only finds that table: the binder gets
 /// all clauses of the query.
-fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::ObjectName, bool)> {
-    let (name, has_alias) = match &*query.body {
+fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::ObjectName, bool, Option<Span>)> {
+    let (name, has_alias, snapshot) = match &*query.body {
         SetExpr::Query(inner) => source_of(inner, by_name)?,
         SetExpr::Select(select) => {
             let is_whole = match &select.projection[..] {
@@ -329,16 +338,20 @@ fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::ObjectName, bool
             let is_plain = select.distinct.is_none()
                 && matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty());
             let [from] = &select.from[..] else { return None };
-            let TableFactor::Table { name, alias, args: None, version: None, .. } = &from.relation
-            else {
+            let TableFactor::Table { name, alias, args: None, version, .. } = &from.relation else {
                 return None;
+            };
+            let snapshot = match version {
+                Some(ast::TableVersion::Function(call)) => Some(call.span()),
+                Some(_) => return None,
+                None => None,
             };
             parts_of(name).filter(|(_, own)| own.quote_style != Some('\''))?;
             // Other names send the values into other columns.
             let is_renamed =
                 by_name && alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
             (is_whole && is_plain && !is_renamed && from.joins.is_empty())
-                .then(|| (name.clone(), alias.is_some()))?
+                .then(|| (name.clone(), alias.is_some(), snapshot))?
         }
         _ => return None,
     };
@@ -346,5 +359,5 @@ fn source_of(query: &ast::Query, by_name: bool) -> Option<(ast::ObjectName, bool
         (query.with.iter().flat_map(|with| &with.cte_tables), parts_of(&name)?);
     named
         .all(|query| catalog_key(&query.alias.name.value) != catalog_key(&own.value))
-        .then_some((name, has_alias))
+        .then_some((name, has_alias, snapshot))
 }

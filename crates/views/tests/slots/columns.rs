@@ -55,7 +55,7 @@ fn a_value_is_read_exactly_or_is_a_dead_letter_with_its_path() {
         ("text", r#""caf\u00e9""#, Some("café")),
         ("text", r#"{"b": 1.0, "a": null}"#, Some(r#"{"a":null,"b":1.0}"#)),
     ] {
-        let mut stream = with(&format!("v {ty} AS (data.v)"), "").unwrap();
+        let mut stream = with(&format!("v {ty} AS (data.v) NULL"), "").unwrap();
         let paths: Vec<_> =
             stream.send("p", &event(value)).1.into_iter().map(|letter| letter.path).collect();
         assert_eq!(values(&stream, "v"), expected.as_slice(), "{ty}: {value}");

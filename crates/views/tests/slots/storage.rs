@@ -68,7 +68,7 @@ fn lines_return_as_they_were_sent_and_no_damage_keeps_the_identity() {
 }
 
 const TYPED: &str =
-    "(id text PRIMARY KEY, time timestamp, t text, n bigint, d decimal(38, 2), f double, b boolean,
+    "(id text PRIMARY KEY, time timestamp, t text, n bigint NULL, d decimal(38, 2) NULL, f double NULL, b boolean,
     u uuid, seen timestamp) WITH (time = 'time')";
 
 /// A stream with one batch, whose events have these further members.

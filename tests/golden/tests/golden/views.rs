@@ -36,7 +36,9 @@ fn a_view_makes_its_released_bytes_of_a_batch() {
     golden.text("definition", SAMPLE.definition.escape_ascii());
     golden.text("columns", &SAMPLE.columns);
     golden.text("identity of the delta", delta_identity(&SAMPLE.delta).unwrap());
-    golden.bytes("answer of the slot", &SAMPLE.answer);
+    // Its tail has what is newer than these rules.
+    let answer = cortado_views::Folded::decode(&SAMPLE.answer).unwrap();
+    golden.bytes("answer of the slot", &cortado_protocol::frame::to_postcard(&answer));
     for (first, records) in from_postcard::<Vec<(Bytes, Bytes)>>(&SAMPLE.segment).unwrap() {
         golden.bytes("first key of a block", &first);
         golden.bytes("records of a block", &zstd::decode_all(&records[..]).unwrap());

@@ -76,7 +76,7 @@ fn view_gaps() -> ViewGaps {
 
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 10] {
+pub fn changing_entries() -> [JobEntry; 11] {
     [
         JobEntry::Successor {
             view: ViewId(4),
@@ -91,6 +91,10 @@ pub fn changing_entries() -> [JobEntry; 10] {
         JobEntry::Resumed,
         JobEntry::Acknowledged(Acknowledgement::Late(late(2))),
         JobEntry::Acknowledged(Acknowledgement::View(ViewId(4), view_gaps())),
+        JobEntry::Acknowledged(Acknowledgement::Failures(
+            ViewId(4),
+            [(i64::MIN, 1), (3_600_000, 2)].into(),
+        )),
         JobEntry::Verdicts(vec![Verdict {
             edge: Edge::publisher("p", 1),
             number: 2,

@@ -15,6 +15,7 @@ time = "at"
 lateness = "300ms"
 idle = "4s"
 skew = "30d"
+future = "1m"
 seal = "6s"
 horizon = "2100ms"
 "#;

@@ -31,6 +31,14 @@ pub(in crate::publish) struct Sender<'s> {
     pub(in crate::publish) account: Option<&'s str>,
 }
 
+impl Sender<'_> {
+    /// What a dead letter keeps of a request. With an account it is no event, so no replay stores it without that.
+    pub(super) fn as_sent(self, body: &[u8]) -> Vec<u8> {
+        let head = self.account.map(|account| format!("Stripe-Account: {account} "));
+        [head.unwrap_or_default().as_bytes(), body].concat()
+    }
+}
+
 /// The event of a form such as `event_name=tokens&payload[value]=25`.
 pub(super) fn of_form(text: &[u8], plan: &StreamPlan, sender: Sender<'_>) -> Result<Event, Flaw> {
     check_size(text.len())?;

@@ -87,7 +87,7 @@ async fn has_deleted_rows(
     if table != member.id {
         return Ok(true);
     }
-    let then = snapshot.table(member, &member.name).stored();
+    let then = snapshot.table(member, &member.name, false).stored();
     let now = run.txn.table(table, &Keys::NONE).await?.stored();
     if !then.masks.is_empty()
         || now.columns.iter().take(then.columns.len()).any(|column| column.is_dropped())

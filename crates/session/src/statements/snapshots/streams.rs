@@ -11,6 +11,7 @@ use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::view::{ALL_TIMES, KeyRange, PageRequest};
 use cortado_protocol::{content_hash, frame};
 use cortado_sdk::Error;
+use cortado_stream::hidden_columns;
 use futures_util::future::try_join;
 
 use super::months::{add_shared, by_months};
@@ -21,7 +22,7 @@ use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
 use crate::runner::staleness::doubts_of;
 use crate::shared::Reach;
-use crate::snapshot::{Member, Snapshot};
+use crate::snapshot::{EventForm, Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
 use crate::views::gaps;
@@ -45,6 +46,11 @@ pub(super) async fn copy_stream(
     let (id, owner, mut sources) =
         (job.to_string(), &owner_of_copy(run, stream), Sources::default());
     add_stream(run.txn, Wanted::new(run.cx, &id, &id), &mut sources).await?;
+    let schema = stream.schema(&*port).await?;
+    let form = schema.plan.has_columns().then(|| EventForm::of(&schema));
+    for table in sources.catalog.streams.values_mut().filter(|_| form.is_some()) {
+        table.columns.extend(hidden_columns());
+    }
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
@@ -80,7 +86,7 @@ pub(super) async fn copy_stream(
     let has_name = readable.is_some_and(|stream| stream.job() == job);
     let names = has_name.then(|| (stream.listed.bare(), stream.full_name().to_owned()));
     let warnings = [lacks_of_stream(&stream.name, &cut, &ALL_TIMES), misfits].concat();
-    let of_events = member(Kind::Stream, id, names, warnings);
+    let of_events = Member { events: form, ..member(Kind::Stream, id, names, warnings) };
     let events = by_months(run, events, time.as_deref()).await?;
     add_shared(of_events, events, previous, to);
     for ((open, named), pages) in views.into_iter().zip(pages) {

@@ -58,8 +58,7 @@ pub(crate) async fn changed_stream(
     stream.check_running()?;
     let validator = validator_of(run, port, &stream).await?;
     let lines = run.txn.pending_lines(stream.job(), validator.set)?;
-    let lines = lines
-        .unwrap_or_else(|| Lines::new(run.cx.folder(), validator.schema.plan.has_arrival_times()));
+    let lines = lines.unwrap_or_else(|| Lines::new(run.cx.folder(), &validator.schema.plan));
     let mut returned = None;
     if run.cx.statement().and_then(Statement::returning).is_some() {
         returned = Some(new_part(run, validator.schema.columns.typed()).await?);

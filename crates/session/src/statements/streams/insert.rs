@@ -4,20 +4,22 @@ use std::sync::Arc;
 
 use cortado_engine::Field;
 use cortado_engine::sql::{
-    Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, Work,
+    Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, Work, describe,
 };
 use cortado_sdk::{Error, terms};
-use cortado_stream::{Column, Timing};
+use cortado_stream::Column;
 
 use super::changed::ChangedStream;
 use super::correct::upsert;
 use crate::input::Input;
+use crate::snapshot::EventForm;
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Effect, Events, Form};
 use crate::streams::files::{target_by_name, target_column};
 use crate::streams::lines::Taken;
 use crate::views::named::StreamSchema;
-use crate::{Answer, Kind, Rows, Run, Transaction};
+use crate::work::work_of;
+use crate::{Answer, Kind, Rows, Run};
 
 pub(crate) async fn insert_events(
     run: &mut Run<'_>,
@@ -37,9 +39,7 @@ pub(crate) async fn insert_events(
                     "ON CONFLICT takes the primary key, and the stream has none",
                 ));
             }
-            None if has_key => {
-                insert_new(run, changed, events, insert.on_conflict.is_some()).await?
-            }
+            None if has_key => insert_new(run, changed, events, insert).await?,
             // Such an event is named by its place, which the later statements of its transaction can't know.
             None if run.cx.is_in_block => {
                 let statement = [terms::random(), terms::random()];
@@ -60,21 +60,26 @@ pub(crate) async fn insert_events(
     changed.finish(run, |table, rows| Answer::Inserted { table, rows }).await
 }
 
-/// Writes the events whose ids are new. They outrank posts, so they count even if one comes between the look-up and the commit.
+/// Writes the events whose keys are free. A post with such a key is then a repeat like any other, unless the statement
+/// returns its events: these outrank posts, so they count even if one comes between the look-up and the commit.
 async fn insert_new(
     run: &mut Run<'_>,
     changed: ChangedStream,
     events: Events,
-    skips: bool,
+    insert: &Insert,
 ) -> Result<ChangedStream, Error> {
     let probes = events.clone().work(|events| events.probes(|_| true));
     let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
+    let (skips, returns) = (insert.on_conflict.is_some(), insert.returning.is_some());
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
     changed
         .write(events, move |lines, event| {
             let own = lines.taken(&event.target.id, validator.horizon(&event.target))?;
             let taken = own.or(taken.get(&row).copied());
-            (row, event.effect) = (row + 1, Effect::Outranks);
+            row += 1;
+            if returns || taken.is_some() {
+                event.effect = Effect::Outranks;
+            }
             match taken {
                 // So no retry undoes a refund or an erasure.
                 Some(_) if skips => Ok(false),
@@ -102,7 +107,7 @@ async fn events_of(
     if insert.query.is_none() {
         return Err(Error::coded(SqlState::UNSUPPORTED, "an event needs VALUES or a query"));
     }
-    let copy = as_copy(run.txn, insert, schema).await?;
+    let copy = as_copy(run, insert, changed).await?;
     let mut results = Vec::from_iter(run.cx.env.input.clone().map(Input::into_events).transpose()?);
     let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
     for query in if results.is_empty() { queries } else { &[] } {
@@ -121,26 +126,40 @@ async fn events_of(
     Ok(changed.events(run, results, form))
 }
 
-/// The query for the whole events, if an `INSERT` selects `*` from a stream with the same columns.
+/// The query for the whole events, if an `INSERT` selects `*` from its own stream or from one with the same columns, also
+/// at a snapshot.
 async fn as_copy(
-    txn: &mut Transaction,
+    run: &mut Run<'_>,
     insert: &Insert,
-    to: &StreamSchema,
+    to: &ChangedStream,
 ) -> Result<Option<Query>, Error> {
     let Some(rows) = insert.whole_rows.as_ref().filter(|_| insert.columns.is_empty()) else {
         return Ok(None);
     };
-    let name = &rows.name;
-    if txn.kind_of(name).await? != Some(Kind::Stream) {
-        return Ok(None);
+    let (name, schema) = (&rows.name, &to.validator.schema);
+    let whole = rows.of(&format!("{EVENTS_OF}{name}"));
+    if !rows.is_at_snapshot {
+        if run.txn.kind_of(name).await? != Some(Kind::Stream) {
+            return Ok(None);
+        }
+        let (port, directory) = run.txn.streams().await?;
+        let Some(from) = directory.stream(name) else { return Ok(None) };
+        return Ok(EventForm::of(&from.schema(&*port).await?).fits(schema).then_some(whole));
     }
-    let (port, directory) = txn.streams().await?;
-    let Some(from) = directory.stream(name) else { return Ok(None) };
-    let from = from.schema(&*port).await?;
-    let timings = (from.plan.timing(), to.plan.timing());
-    let keeps_times = timings.0 == timings.1 || timings == (Timing::Own, Timing::OwnOrArrival);
-    let is_alike = from.columns.reads_like(&to.columns) && keeps_times;
-    Ok(is_alike.then(|| rows.of(&format!("{EVENTS_OF}{name}"))))
+    let work = work_of(&whole);
+    let (_, sources) = Box::pin(run.plan(|catalog| describe(&work, catalog))).await?;
+    let Some(member) = sources.copied.filter(|member| member.kind == Kind::Stream) else {
+        return Ok(None);
+    };
+    let Some(form) = member.events else {
+        let message = format!(
+            "the snapshot has only the columns of '{name}', so the events would lose their undeclared fields; nothing \
+             was stored. To confirm that, name the columns: INSERT INTO {} (…) SELECT …",
+            insert.name
+        );
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    };
+    Ok((member.id == to.stream.job() || form.fits(schema)).then_some(whole))
 }
 
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.

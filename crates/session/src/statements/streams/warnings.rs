@@ -1,4 +1,4 @@
-//! `ACKNOWLEDGE WARNINGS`, which ends the warnings of [gaps](cortado_protocol::gaps) that nothing can close any more.
+//! `ACKNOWLEDGE WARNINGS`, which ends the warnings of [gaps](cortado_protocol::gaps) that their owner accepts.
 
 use std::sync::Arc;
 
@@ -37,11 +37,6 @@ pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<An
             named.stream.name
         ));
     }
-    if left.views.iter().any(|view| view.id == open.id && view.failed > 0) {
-        run.cx.note(
-            "the events that the view still leaves out are kept; correct them, or replace the view",
-        );
-    }
     Ok(Answer::AlteredView(named.name()))
 }
 
@@ -69,7 +64,13 @@ async fn acknowledge(
             .filter(|gaps| *gaps != ViewGaps::default())
             .map(|gaps| Acknowledgement::View(view.id, gaps)),
     };
-    if let Some(gaps) = gaps {
+    let failures = view.and_then(|view| {
+        let all = before.failed.get(&view.id)?;
+        let panes = all.iter().map(|failed| (failed.times.start, failed.events)).collect();
+        let is_new = all.iter().any(|failed| !failed.is_acknowledged);
+        is_new.then_some(Acknowledgement::Failures(view.id, panes))
+    });
+    for gaps in gaps.into_iter().chain(failures) {
         views::record(&*port, stream.job(), ViewRequest::Acknowledge(gaps)).await?;
     }
     let after = look().await?.ok_or_else(Error::stale)?;
