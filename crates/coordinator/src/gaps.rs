@@ -6,7 +6,7 @@ use cortado_core::coordinator::StreamLog;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::view::{Acknowledgement, FailedEvents, Snapshot, ViewId};
+use cortado_protocol::view::{Acknowledgement, Snapshot, ViewId};
 
 use super::stream::Stream;
 use crate::errors::just_begun;
@@ -50,12 +50,8 @@ impl Stream {
             Acknowledgement::View(view, some) => {
                 views.get(&log.views.last_heir(*view)).is_some_and(|all| all.include(some))
             }
-            Acknowledgement::Failures(view, panes) => {
-                let status =
-                    self.state.manifest().map(|it| it.status(log.views.last_heir(*view), ""));
-                let events = panes.values().copied().fold(0, u64::saturating_add);
-                status.is_some_and(|status| events <= status.failed)
-            }
+            // It names its events, and so hides no others.
+            Acknowledgement::Failures(..) => true,
         };
         let changed = "the warnings have changed, so none was acknowledged: try again";
         if exist { Ok(JobEntry::Acknowledged(gaps)) } else { Err(ClientError::conflict(changed)) }
@@ -66,18 +62,21 @@ impl Stream {
 pub(super) fn hide_acknowledged(log: &StreamLog, snapshot: &mut Snapshot) {
     snapshot.late = snapshot.late.without(&log.acknowledged_late);
     for status in &mut snapshot.views {
-        let hide = |failed: &mut FailedEvents| {
-            let acknowledged = log.views.acknowledged_failures(status.id, &failed.times);
-            failed.is_acknowledged = failed.events <= acknowledged;
-            failed.events.min(acknowledged)
-        };
-        let hidden = match snapshot.failed.get_mut(&status.id) {
-            Some(all) => all.iter_mut().map(hide).sum(),
-            // A stream that has ended knows only their number.
-            None => log.views.acknowledged_failures(status.id, &(i64::MIN..i64::MAX)),
-        };
-        status.failed = status.failed.saturating_sub(hidden);
-        let Some(gaps) = log.views.acknowledged(status.id) else { continue };
+        let gaps = log.views.acknowledged(status.id);
+        // Retired failures only grow, so their number names them.
+        let (mut retired, mut kept) = (gaps.map_or(0, |gaps| gaps.failed), 0);
+        for failed in snapshot.failed.get_mut(&status.id).into_iter().flatten() {
+            let is_retired = failed.times.start == i64::MIN;
+            failed.is_acknowledged =
+                log.views.has_accepted(status.id, failed) || is_retired && failed.events <= retired;
+            match (failed.is_acknowledged, is_retired) {
+                (true, true) => retired = failed.events,
+                (true, false) => kept += failed.events,
+                (false, _) => {}
+            }
+        }
+        status.failed = status.failed.saturating_sub(retired + kept);
+        let Some(gaps) = gaps else { continue };
         status.from_ms.take_if(|from_ms| Some(*from_ms) <= gaps.from_ms);
         let Some(all) = snapshot.unknown.get_mut(&status.id) else { continue };
         all.retain_mut(|unknown| {

@@ -179,9 +179,12 @@ pub enum Acknowledgement {
     Late(LateTimes),
     /// Those of a view. They hold for its successors, too.
     View(ViewId, ViewGaps),
-    /// All events that a view leaves out, also the kept ones: their number by the start of their [times](FailedEvents::times).
-    Failures(ViewId, BTreeMap<i64, u64>),
+    /// All events that a view leaves out, also the kept ones.
+    Failures(ViewId, FailedPanes),
 }
+
+/// The number and the digest of some [`FailedEvents`], by the start of their times.
+pub type FailedPanes = BTreeMap<i64, (u64, u64)>;
 
 /// Asks for the next rows of a view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -320,6 +323,8 @@ pub struct FailedEvents {
     pub events: u64,
     /// The hashes of the first keys of their rows, if all are known.
     pub keys: Option<Vec<u32>>,
+    /// The wrapping sum of the hashes of their contents.
+    pub digest: u64,
     /// Whether the view's owner has accepted the rows without them.
     pub is_acknowledged: bool,
 }

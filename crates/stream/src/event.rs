@@ -16,7 +16,7 @@ pub struct Fact<'a> {
     pub at_ms: i64,
     /// A hash of its content, which does not depend on the order of its fields and the space
     /// between them.
-    pub(crate) content: u64,
+    pub content: u64,
     /// Its line in the batch, from 0.
     pub(crate) position: u32,
     /// For each field by which a window groups, window by window: the number of the event's text.

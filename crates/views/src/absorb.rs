@@ -9,6 +9,7 @@ use cortado_stream::{Conflict, Cut, OutputRow, conflict_row};
 
 use crate::error::TreeError;
 use crate::folded::{Counts, Folded, FoldedView, StatementCounts};
+use crate::lack::Lack;
 use crate::run::{Addition, Address, Run};
 use crate::shard::KeysByView;
 
@@ -31,7 +32,7 @@ pub struct Absorbed {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Added {
     pub(crate) run: Run,
-    pub(crate) failed: Vec<(i64, u64, BTreeSet<Option<u32>>)>,
+    pub(crate) failed: Vec<(i64, u64, Lack)>,
     pub(crate) error: Option<String>,
 }
 
@@ -56,7 +57,7 @@ pub fn absorb(reports: &[Bytes], ids: &[ViewId]) -> Result<Absorbed, TreeError> 
         for (id, FoldedView { failed, mut lacking, error, .. }) in ids.iter().zip(views) {
             let added = all.views.entry(*id).or_default();
             added.failed.extend(failed.into_iter().map(|(pane, events)| {
-                (pane, events, lacking.remove(&pane).unwrap_or_else(|| [None].into()))
+                (pane, events, lacking.remove(&pane).unwrap_or_else(Lack::unknown))
             }));
             added.error = added.error.take().or(error);
         }

@@ -139,6 +139,7 @@ pub fn fold_slots(
                 keys,
                 folders,
                 decoder,
+                contents: Vec::new(),
                 scratch,
             },
         )
@@ -171,6 +172,8 @@ struct Views<'v> {
     folders: Vec<Result<Folder<'v>, Unfoldable>>,
     /// Of the columns that any view reads.
     decoder: Decoder<'v>,
+    /// The hashes of the events that it has.
+    contents: Vec<u64>,
     scratch: &'v dyn Scratch,
 }
 
@@ -276,10 +279,12 @@ impl Views<'_> {
                     && self.counts_failures(at, effect)
                 {
                     *of_view.failed.entry(pane).or_default() += 1;
+                    of_view.lacking.entry(pane).or_default().add(None, fact.content);
                     of_view.error.get_or_insert_with(|| error.to_string());
                 }
             }
             self.decoder.push_fact(pane, fact, line)?;
+            self.contents.push(fact.content);
             if self.decoder.is_full() { self.flush(state, effect) } else { Ok(()) }
         })
     }
@@ -317,11 +322,16 @@ impl Views<'_> {
                     for event in all.filter(|event| folder.has_left_out(*event)).chain(misfits) {
                         let key = folder.first_key_of(&chunk, event);
                         let hash = key.and_then(|key| first_key.hash_of(&key));
-                        of_view.lacking.entry(panes[event]).or_default().insert(hash);
+                        of_view
+                            .lacking
+                            .entry(panes[event])
+                            .or_default()
+                            .add(hash, self.contents[event]);
                     }
                 }
             }
         }
+        self.contents.clear();
         Ok(self.scratch.between()?)
     }
 }

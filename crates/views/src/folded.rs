@@ -12,6 +12,7 @@ use cortado_stream::{Conflict, Cut};
 use serde::{Deserialize, Serialize};
 
 use crate::error::TreeError;
+use crate::lack::Lacking;
 use crate::shard::KeysByView;
 
 /// The request for a fold. Its answer depends on the request and the batches alone.
@@ -147,9 +148,6 @@ impl std::ops::AddAssign for Counts {
         self.conflicts = self.conflicts.saturating_add(change.conflicts);
     }
 }
-
-/// By the start of a pane, the hashes of the first keys of the rows that lack failed events. `None` stands for any key.
-pub type Lacking = BTreeMap<i64, BTreeSet<Option<u32>>>;
 
 /// What the events of a slot add to one view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

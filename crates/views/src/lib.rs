@@ -21,6 +21,7 @@ mod fences;
 mod fold;
 mod folded;
 mod heritage;
+mod lack;
 mod manifest;
 mod manifest_format;
 mod page;
@@ -48,9 +49,8 @@ pub use compaction::{Compaction, Heritage, Merged};
 pub use error::TreeError;
 pub use fences::Fences;
 pub use fold::{fold_slots, fold_views};
-pub use folded::{
-    Counts, FoldRequest, Folded, FoldedView, Lacking, Partial, Scope, StatementCounts,
-};
+pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope, StatementCounts};
+pub use lack::{Lack, Lacking};
 pub use manifest::{DISPLACED, Manifest, Refold, Resharding};
 pub use page::{Bookmark, Page, Pinned, Readable};
 pub use revisions::{Label, next_view_id, row_key};

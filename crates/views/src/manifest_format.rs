@@ -10,7 +10,8 @@ use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
-use crate::folded::{Lacking, StatementCounts};
+use crate::folded::StatementCounts;
+use crate::lack::Lacking;
 use crate::run::Run;
 use crate::shard::{KeysByView, Sharding};
 use crate::tree::History;
@@ -98,13 +99,14 @@ impl Format {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lack::Lack;
 
     #[test]
     fn each_format_extends_the_one_before_it_and_is_recognized() {
         let encode = |forgettings, views: &[ViewId], failing: &[ViewId]| {
             let v24 = FieldsV24 { forgettings, ..FieldsV24::default() };
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
-            let lacking = failing.iter().map(|view| (*view, [(0, [Some(9)].into())].into()));
+            let lacking = failing.iter().map(|view| (*view, [(0, Lack::unknown())].into()));
             let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
             frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect() }))
         };

@@ -1,6 +1,6 @@
 //! The runs of one view, and the work on them that is in progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cortado_engine::view::{Lineage, View};
 use cortado_protocol::view::{FailedEvents, UnknownColumns, ViewId};
@@ -11,7 +11,7 @@ use crate::absorb::Added;
 use crate::compaction::{Aging, Compaction, RETIRED};
 use crate::digests::{Digests, Owed};
 use crate::error::TreeError;
-use crate::folded::Lacking;
+use crate::lack::{Lack, Lacking};
 use crate::page::Readable;
 use crate::run::{self, Address, Run, Void};
 use crate::shard::{KeySet, Remaining, Sharding};
@@ -41,7 +41,7 @@ pub struct Tree {
     /// The events that the view leaves out, by the start of the pane, and why for one of them.
     pub(crate) failed: BTreeMap<i64, u64>,
     pub(crate) error: Option<String>,
-    /// The rows that lack them; any rows of a pane that has no entry. It is stored in [`FieldsV26`](super::manifest_format::FieldsV26).
+    /// Which ones they are. It is stored in [`FieldsV26`](super::manifest_format::FieldsV26).
     #[serde(skip)]
     pub(crate) lacking: Lacking,
     /// Earlier events were retired when the view was created.
@@ -176,22 +176,22 @@ impl Tree {
 
     pub(crate) fn add(&mut self, Added { run, failed, error }: Added) {
         self.runs.extend(Some(run).filter(Run::is_resident));
-        failed.into_iter().for_each(|(pane, events, keys)| self.add_failures(pane, events, keys));
+        failed.into_iter().for_each(|(pane, events, lack)| self.add_failures(pane, events, lack));
         self.error = error.or(self.error.take());
     }
 
-    fn add_failures(&mut self, pane: i64, events: u64, mut keys: BTreeSet<Option<u32>>) {
+    fn add_failures(&mut self, pane: i64, events: u64, lack: Lack) {
         let failed = self.failed.entry(pane).or_default();
         if events == 0 {
             return;
-        } else if *failed > 0 {
-            keys.extend(self.lacking.remove(&pane).unwrap_or_else(|| [None].into()));
         }
+        let earlier =
+            (*failed > 0).then(|| self.lacking.remove(&pane).unwrap_or_else(Lack::unknown));
         *failed += events;
-        let others: usize = self.lacking.values().map(BTreeSet::len).sum();
-        if !keys.contains(&None) && others + keys.len() <= LACKING {
-            self.lacking.insert(pane, keys);
-        }
+        let others: usize = self.lacking.values().map(|lack| lack.keys.len()).sum();
+        let mut all = earlier.unwrap_or_default();
+        all.join(lack, LACKING.saturating_sub(others));
+        self.lacking.insert(pane, all);
     }
 
     /// The events that it leaves out. Those before `retired_ms` are one group.
@@ -200,7 +200,8 @@ impl Tree {
         let of_pane = |(&pane, &events): (&i64, &u64)| FailedEvents {
             times: pane..if pane == RETIRED { retired_ms } else { pane.saturating_add(pane_ms) },
             events,
-            keys: self.lacking.get(&pane).and_then(|keys| keys.iter().copied().collect()),
+            keys: self.lacking.get(&pane).and_then(|lack| lack.keys.iter().copied().collect()),
+            digest: self.lacking.get(&pane).map_or(0, |lack| lack.digest),
             is_acknowledged: false,
         };
         self.failed.iter().filter(|(_, events)| **events > 0).map(of_pane).collect()
@@ -211,7 +212,7 @@ impl Tree {
         for (pane, events) in old.failed.iter().filter(|(pane, _)| is_wanted(**pane)) {
             self.failed.insert(*pane, *events);
             self.lacking.remove(pane);
-            self.lacking.extend(old.lacking.get(pane).map(|keys| (*pane, keys.clone())));
+            self.lacking.extend(old.lacking.get(pane).map(|lack| (*pane, lack.clone())));
         }
     }
 
@@ -234,8 +235,8 @@ impl Tree {
         let retired = Vec::from_iter(self.failed.extract_if(..retired_ms, |_, _| true));
         self.failed.insert(RETIRED, 0);
         for (pane, events) in retired {
-            let keys = self.lacking.remove(&pane).unwrap_or_else(|| [None].into());
-            self.add_failures(RETIRED, events, keys);
+            let lack = self.lacking.remove(&pane).unwrap_or_else(Lack::unknown);
+            self.add_failures(RETIRED, events, lack);
         }
     }
 

@@ -1,14 +1,13 @@
 //! The views of a stream, as its job log has them. The entries may come in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use cortado_engine::view::View;
 use cortado_protocol::gaps::ViewGaps;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::Succession;
-use cortado_protocol::view::{ViewId, ViewSpec};
+use cortado_protocol::view::{FailedEvents, FailedPanes, ViewId, ViewSpec};
 use cortado_stream::Webhook;
 
 use super::definition::DefinitionError;
@@ -96,7 +95,7 @@ pub struct ViewLog {
     /// The gaps of which queries do not warn, each under the last id of its view.
     acknowledged: BTreeMap<ViewId, ViewGaps>,
     /// Likewise, each acknowledgement of failed events. A later one repeats earlier ones, so they are never added up.
-    accepted: BTreeMap<ViewId, BTreeSet<BTreeMap<i64, u64>>>,
+    accepted: BTreeMap<ViewId, BTreeSet<FailedPanes>>,
 }
 
 impl ViewLog {
@@ -142,23 +141,19 @@ impl ViewLog {
         }
     }
 
-    pub(crate) fn accept(
-        &mut self,
-        id: ViewId,
-        failures: impl IntoIterator<Item = BTreeMap<i64, u64>>,
-    ) {
+    pub(crate) fn accept(&mut self, id: ViewId, failures: impl IntoIterator<Item = FailedPanes>) {
         self.accepted.entry(self.last_heir(id)).or_default().extend(failures);
     }
 
-    /// How many failed events of these times a view may lack.
-    pub fn acknowledged_failures(&self, id: ViewId, times: &Range<i64>) -> u64 {
-        let within = |panes: &BTreeMap<i64, u64>| {
-            let own = panes.iter().filter(|(start, _)| times.contains(start));
-            own.fold(0, |sum: u64, (_, events)| sum.saturating_add(*events))
-        };
-        let retired = self.acknowledged(id).filter(|_| times.start == i64::MIN);
-        let all = self.accepted.get(&id).into_iter().flatten().map(within);
-        all.chain(retired.map(|gaps| gaps.failed)).max().unwrap_or(0)
+    /// Whether an acknowledgement has named just these events. Retirement joins panes, which adds their digests.
+    pub fn has_accepted(&self, id: ViewId, failed: &FailedEvents) -> bool {
+        self.accepted.get(&id).into_iter().flatten().any(|panes| {
+            let own = panes.iter().filter(|(start, _)| failed.times.contains(start));
+            let all = own.fold((0_u64, 0_u64), |(events, digest), (_, more)| {
+                (events.saturating_add(more.0), digest.wrapping_add(more.1))
+            });
+            all == (failed.events, failed.digest)
+        })
     }
 
     pub(crate) fn acknowledge(&mut self, id: ViewId, gaps: &ViewGaps) {

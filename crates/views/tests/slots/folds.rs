@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use cortado_engine::view::View;
 use cortado_engine::{MemoryScratch, Scratch, ScratchError, ScratchFile};
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Rules, SlotSet, frame};
+use cortado_protocol::{Rules, SlotSet};
 use cortado_stream::{Batch, Cut, SlotIds, Worker, stored_events};
 use cortado_views::recount::KeptEvents;
 use cortado_views::{FoldRequest, Folded, Partial, Scope, fold_views};
@@ -110,7 +110,7 @@ impl Owner {
         let worker = Worker { memory: *memory, ids_memory: *memory, ..worker };
         let answers =
             fold_views(&stream.plan, &stream.columns(), &[view], &request, worker).unwrap();
-        answers.iter().map(|(_, answer)| frame::from_postcard(answer).unwrap()).collect()
+        answers.iter().map(|(_, answer)| Folded::decode(answer).unwrap()).collect()
     }
 }
 

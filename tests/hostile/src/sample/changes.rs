@@ -93,7 +93,7 @@ pub fn changing_entries() -> [JobEntry; 11] {
         JobEntry::Acknowledged(Acknowledgement::View(ViewId(4), view_gaps())),
         JobEntry::Acknowledged(Acknowledgement::Failures(
             ViewId(4),
-            [(i64::MIN, 1), (3_600_000, 2)].into(),
+            [(i64::MIN, (1, 7)), (3_600_000, (2, 8))].into(),
         )),
         JobEntry::Verdicts(vec![Verdict {
             edge: Edge::publisher("p", 1),
