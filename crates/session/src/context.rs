@@ -75,6 +75,8 @@ pub(crate) struct StatementContext<'a> {
     pub(crate) only_binds: bool,
     /// A name in the query, and the name of the stream that it stands for.
     pub(crate) alias: Option<(&'a str, &'a str)>,
+    /// The stream that gets the query's rows without a list of columns, and so expects whole events from its snapshots.
+    pub(crate) restored: Option<&'a crate::views::named::NamedStream>,
     /// Those of its text, if they are not the session's.
     pub(crate) settings: Option<&'a Settings>,
     /// The part that runs, if it is a [`Statement::With`].
@@ -107,6 +109,7 @@ impl<'a> StatementContext<'a> {
             is_aside: false,
             only_binds: false,
             alias: None,
+            restored: None,
             settings: None,
             with: None,
             qualified: None,

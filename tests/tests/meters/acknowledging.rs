@@ -62,6 +62,20 @@ fn the_warning_of_a_late_event_ends_with_its_dead_letter_or_with_a_statement() {
 }
 
 #[test]
+fn a_letter_says_that_a_retired_window_may_include_its_repair() {
+    let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), TOTAL]);
+    let events = [prompt(1, "11-01T10:00", "acme", "many"), prompt(2, "11-03T10:00", "acme", 1)];
+    assert_eq!(meter.try_post(&events).status, 422);
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 5)]);
+    let letters = "SELECT reason LIKE '%may include a repair%' FROM dead_letters('usage')";
+    assert!(meter.csv(letters).is_empty());
+    meter.post(&[prompt(3, "11-04T10:00", "acme", 1)]);
+    meter.await_retirement(2);
+    assert_eq!(meter.csv(letters), ["true"]);
+    assert_eq!(meter.csv("FROM total"), ["7"]);
+}
+
+#[test]
 fn what_a_view_lacks_for_good_can_be_acknowledged() {
     let shares = |more: &str| {
         format!(

@@ -99,6 +99,19 @@ fn only_the_rows_that_lack_an_event_fail(cluster: Cluster) {
     assert_eq!(meter.csv("SELECT share FROM shares WHERE day >= '2024-11-02'"), ["20"]);
     meter.csv("UPDATE usage SET n = 1 WHERE id = 'a'");
     assert_eq!(meter.csv("SELECT sum(share) FROM shares"), ["145"]);
+    for null in
+        ["UPDATE usage SET n = NULL", "INSERT INTO usage (id, time) VALUES ('z', '2024-11-01')"]
+    {
+        meter.sql(null).run().exits(2, &["23502"]);
+    }
+
+    // An acknowledgement names its events: it hides none that fails in the place of one.
+    meter.post(&[event("d", 1, "acme", 0)]);
+    meter.csv("ALTER MATERIALIZED VIEW shares ACKNOWLEDGE WARNINGS");
+    assert_eq!(meter.csv("SELECT sum(share) FROM shares"), ["145"]);
+    meter.csv("DELETE FROM usage WHERE id = 'd'");
+    meter.post(&[event("e", 1, "acme", 0)]);
+    meter.sql("FROM shares").run().exits(2, &["would lack events"]);
 }
 
 fn a_join_at_the_reading_has_new_customers_and_is_a_look_up(cluster: Cluster) {

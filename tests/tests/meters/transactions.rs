@@ -209,6 +209,16 @@ fn events_return_whole_from_a_snapshot(cluster: Cluster) {
         assert_eq!(meter.csv(&format!("{add_key}; SELECT id, key FROM usage")), ["a,k1"]);
         meter.csv("ALTER STREAM usage DROP COLUMN key");
     }
+    let old = "usage AT (SNAPSHOT => 'whole')";
+    let missing = format!("SELECT * FROM {old} EXCEPT SELECT * FROM usage");
+    for lossy in [
+        format!("WITH o AS (SELECT * FROM {old}) INSERT INTO usage SELECT * FROM o WHERE id = 'b'"),
+        format!("INSERT INTO usage {missing}"),
+    ] {
+        meter.sql(&lossy).run().exits(2, &["would lose their undeclared fields"]);
+    }
+    meter.csv(&format!("INSERT INTO usage (id, time, subject, cost) {missing}"));
+    assert_eq!(meter.csv("SELECT id FROM usage"), ["a", "b"]);
 }
 
 fn an_upsert_changes_one_event_and_counts_no_retired_one_again(cluster: Cluster) {

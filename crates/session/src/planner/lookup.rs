@@ -304,8 +304,8 @@ async fn add_letters(
         true => Sheet::new(Layout::of_letters()),
         false => {
             // Only a fold finds conflicts.
-            txn.barrier(&stream, cx.listener).await?;
-            open_letters(&*port, &stream).await?
+            let retired_ms = txn.barrier(&stream, cx.listener).await?.and_then(|cut| cut.from_ms);
+            open_letters(&*port, &stream, retired_ms).await?
         }
     };
     let Packed { table, blocks } = sheet.pack(&txn.me())?;

@@ -81,6 +81,17 @@ pub(super) async fn add_member(
     if member.kind == Kind::Stream && !may_query_events(txn, stream).await? {
         access.caller().may(Right::Submit)?;
     }
+    let is_restored = cx.restored.is_some_and(|to| {
+        member.kind == Kind::Stream && (to.job() == member.id || to.name == member.name)
+    });
+    if is_restored && !hides {
+        let message = format!(
+            "the events of '{0}' would lose their undeclared fields; nothing was stored. SELECT * FROM {0} AT (…) WHERE … \
+             keeps them. To store only the columns, name them: INSERT INTO {0} (…) SELECT …",
+            at.name
+        );
+        return Err(Error::coded(SqlState::UNSUPPORTED, message));
+    }
     if let Some(why) = &member.failure {
         return Err(Error::Ended(why.clone().reworded(|why| {
             let why = if hides { "it could not be computed" } else { why };

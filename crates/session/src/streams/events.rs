@@ -110,13 +110,15 @@ enum BadRow {
     Misfit(ValueError),
     /// A post of the event would be a dead letter.
     #[error("{reason}{}", if path.is_empty() { String::new() } else { format!(" (at {path})") })]
-    Invalid { reason: String, path: String },
+    Invalid { reason: String, path: String, is_null: bool },
 }
 
 impl BadRow {
     const fn code(&self) -> SqlState {
         match self {
             Self::Misfit(ValueError::Check(_)) => SqlState::CHECK,
+            Self::Misfit(ValueError::Null { .. } | ValueError::NullAt { .. })
+            | Self::Invalid { is_null: true, .. } => SqlState::NOT_NULL,
             _ => SqlState::INVALID_ARGUMENT,
         }
     }
@@ -325,8 +327,9 @@ impl<'s> Writer<'s> {
             if let Defect::Check { constraint, .. } = letter.defect {
                 return BadRow::Misfit(ValueError::Check(constraint));
             }
+            let is_null = matches!(letter.defect, Defect::NoValue { .. });
             let letter = letter.explain(self.schemas);
-            BadRow::Invalid { reason: letter.reason, path: letter.path }
+            BadRow::Invalid { reason: letter.reason, path: letter.path, is_null }
         })
     }
 

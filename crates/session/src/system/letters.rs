@@ -4,7 +4,7 @@ use cortado_protocol::stream::Place;
 use cortado_report::text_of;
 use cortado_sdk::Error;
 use cortado_sdk::letters::{self, Distinct};
-use cortado_stream::{key_of_letter, parse_time};
+use cortado_stream::{LetterCause, key_of_letter, parse_time};
 
 use super::{Layout, Sheet};
 use crate::Port;
@@ -12,8 +12,12 @@ use crate::streams::outbox;
 use crate::views::named::NamedStream;
 
 /// The open dead letters. An invalid event is not open any more once the stream has an event with its key: a replay, or
-/// a repaired one.
-pub(crate) async fn open_letters(port: &dyn Port, stream: &NamedStream) -> Result<Sheet, Error> {
+/// a repaired one. Nothing tells that of the times before `retired_ms`.
+pub(crate) async fn open_letters(
+    port: &dyn Port,
+    stream: &NamedStream,
+    retired_ms: Option<i64>,
+) -> Result<Sheet, Error> {
     let (job, plan) = (stream.job(), stream.schema(port).await?.plan);
     letters::await_rows(port, job).await?;
     let mut rows = letters::rows(port, job, None).await?;
@@ -31,8 +35,15 @@ pub(crate) async fn open_letters(port: &dyn Port, stream: &NamedStream) -> Resul
     let taken = outbox::find(port, job, None, &probes).await?;
     let mut sheet = Sheet::new(Layout::of_letters());
     for (at, Distinct { row, raw, .. }) in all.iter().enumerate() {
-        if indexes.binary_search(&at).is_ok_and(|probe| taken.contains_key(&probe)) {
+        let probe = indexes.binary_search(&at).ok();
+        if probe.is_some_and(|probe| taken.contains_key(&probe)) {
             continue;
+        }
+        let mut reason = text_of(row, "reason").to_owned();
+        if probe.is_some_and(|probe| Some(probes[probe].at_ms) < retired_ms)
+            && LetterCause::of_reason(&reason) == LetterCause::Other
+        {
+            reason.push_str("; its window is retired, and may include a repair or a replay of it");
         }
         let field = |name| row.get(name).and_then(|value| value.as_str());
         let raw = raw.as_deref().map(String::from_utf8_lossy);
@@ -42,7 +53,7 @@ pub(crate) async fn open_letters(port: &dyn Port, stream: &NamedStream) -> Resul
             .row()
             .set("id", text_of(row, "dead_id"))
             .set_some("arrived", field("sent_at"))
-            .set("reason", text(text_of(row, "reason")))
+            .set("reason", text(&reason))
             .set("path", text(text_of(row, "path")))
             .set_some("raw", raw.as_deref().or(field("raw")).map(text));
     }

@@ -19,7 +19,7 @@ use crate::streams::files::{target_by_name, target_column};
 use crate::streams::lines::Taken;
 use crate::views::named::StreamSchema;
 use crate::work::work_of;
-use crate::{Answer, Kind, Rows, Run};
+use crate::{Answer, Kind, Rows, Run, StatementContext};
 
 pub(crate) async fn insert_events(
     run: &mut Run<'_>,
@@ -110,6 +110,7 @@ async fn events_of(
     let copy = as_copy(run, insert, changed).await?;
     let mut results = Vec::from_iter(run.cx.env.input.clone().map(Input::into_events).transpose()?);
     let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
+    let restored = Some(&changed.stream).filter(|_| copy.is_none() && insert.columns.is_empty());
     for query in if results.is_empty() { queries } else { &[] } {
         let work = if query.is_list() && !insert.by_name {
             Work::Rows(target_of(insert, schema), query.clone())
@@ -117,7 +118,9 @@ async fn events_of(
             let stream = stream_target(insert, schema);
             Work::Rows(Target { stream, ..Target::default() }, query.clone())
         };
-        results.push(Arc::new(run.work_aside(work).await?));
+        results.push(Arc::new(
+            run.with(StatementContext { restored, ..run.cx }).work_aside(work).await?,
+        ));
     }
     let form = match copy {
         Some(_) => Form::Copies,

@@ -66,7 +66,8 @@ async fn acknowledge(
     };
     let failures = view.and_then(|view| {
         let all = before.failed.get(&view.id)?;
-        let panes = all.iter().map(|failed| (failed.times.start, failed.events)).collect();
+        let panes =
+            all.iter().map(|failed| (failed.times.start, (failed.events, failed.digest))).collect();
         let is_new = all.iter().any(|failed| !failed.is_acknowledged);
         is_new.then_some(Acknowledgement::Failures(view.id, panes))
     });
