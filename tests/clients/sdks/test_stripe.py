@@ -38,6 +38,6 @@ def test_an_invalid_event_raises_and_is_a_dead_letter(stream_of, version):
     assert raised.value.param == "payload[value]"
     with pytest.raises(stripe.AuthenticationError):
         getattr(client(stream, "sk_test_wrong"), version).billing.meter_events.create(event("1"))
-    with pytest.raises(stripe.PermissionError):
+    with pytest.raises(stripe.InvalidRequestError, match="there is nothing here"):
         client(stream).v1.customers.create({"name": "acme"})
     assert stream.end() == (0, 0, 1)
