@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::View;
+use cortado_protocol::{Edge, stream::StoredEvent, view::Snapshot};
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
@@ -13,6 +15,7 @@ use cortado_sdk::terms;
 use cortado_stream::Cut;
 use cortado_views::recount::LastRows;
 
+use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
@@ -62,6 +65,27 @@ pub(crate) async fn batches_in(
         }
         other => Err(unexpected(&other)),
     }
+}
+
+/// Gives the events of a publisher's batches their epochs, as they are now. Those of parts have theirs.
+pub(crate) async fn epochs(
+    cluster: &Cluster,
+    job: JobId,
+    plan: &StreamPlan,
+) -> Result<impl Fn(Edge, &mut [StoredEvent]) + use<>, Error> {
+    let mut epochs = Epochs::default();
+    if !plan.has_horizon() {
+        let (query, views) = (terms::random(), Vec::new());
+        let (_, tail) = ask(cluster, job, ViewRequest::Snapshot { query, views, times: 0..0 }).await?;
+        epochs = cortado_views::with_tail(Snapshot::default(), &tail).1.epochs;
+    }
+    Ok(move |edge, events: &mut [StoredEvent]| {
+        for event in events.iter_mut().filter(|event| event.terms.id_hash.is_none()) {
+            if let Some(arrival) = &mut event.terms.arrival {
+                arrival.since_ms = epochs.of((edge, event.batch));
+            }
+        }
+    })
 }
 
 /// A view as the engine computes it.

@@ -20,6 +20,7 @@ mod faults;
 mod groups;
 mod guards;
 mod history;
+mod ids;
 mod keys;
 mod losses;
 mod meter;

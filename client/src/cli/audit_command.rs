@@ -254,8 +254,10 @@ pub(super) async fn add_events(
     late.places.iter().for_each(|place| cut.include(place.edge, place.batch.saturating_add(1)));
     let before = file.read_so_far().map_err(wrong)?;
     let mut added = !late.places.is_empty();
+    let date = crate::views::epochs(cluster, job, file.plan()).await?;
     let add = |publisher: &Publisher, mut events: Vec<StoredEvent>, next| {
         events.sort_by_key(|event| (event.batch, event.position));
+        date(publisher.edge(), &mut events);
         written.fetch_add(events.len() as u64, Relaxed);
         added = true;
         file.add_events(publisher, &events, next).map_err(wrong)

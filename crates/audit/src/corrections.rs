@@ -1,12 +1,13 @@
-//! The labels of a stream whose events were corrected, or whose horizon has changed.
+//! The labels of a stream whose events were corrected, whose horizon has changed, or that has none.
 //!
-//! The table `exceptions` has what `events_in` can't say: corrections, erased events, and horizons. If it has any row,
+//! The table `exceptions` has what `events_in` can't say: corrections, erased events, horizons and arrivals. If it has any row,
 //! all labels are decided again, by the rules of the second count.
 
 use std::collections::HashMap;
 
 use cortado_protocol::Edge;
 use cortado_protocol::stream::StoredEvent;
+use cortado_stream::StreamPlan;
 use cortado_views::recount::KeptEvents;
 use rusqlite::{Connection, params};
 
@@ -35,6 +36,12 @@ pub(crate) fn note(
 }
 
 impl AuditFile {
+    /// The plan of its stream.
+    #[must_use]
+    pub fn plan(&self) -> &StreamPlan {
+        &self.plan
+    }
+
     /// Gives the events their last labels, and commits those of parts. It follows each round of
     /// [`AuditFile::add_events`].
     ///
@@ -88,11 +95,12 @@ impl AuditFile {
         for (at, row) in labels.into_iter().enumerate() {
             let Some((number, content, was_counted)) = row else { continue };
             match events.outcome(at) {
-                (true, _) if !was_counted => label.execute(params![number, COUNTED])?,
+                // Without a horizon, the original of a repeat may be pruned.
+                (true, _) if !was_counted && self.plan.has_horizon() => label.execute(params![number, COUNTED])?,
                 (false, true) => label.execute(params![number, DELETED])?,
                 (false, false) if was_counted => label.execute(params![
                     number,
-                    if copies[&content] > 1 { DUPLICATE } else { CONFLICT }
+                    if events.is_conflict(at).unwrap_or(copies[&content] == 1) { CONFLICT } else { DUPLICATE }
                 ])?,
                 _ => 0,
             };

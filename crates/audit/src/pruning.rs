@@ -19,7 +19,8 @@ impl AuditFile {
             return Ok(());
         }
         let open_ms = self.plan.window_start(retired_ms);
-        let before_ms = self.plan.window_start(open_ms.saturating_sub(self.plan.horizon_ms()));
+        let horizon_ms = if self.plan.has_horizon() { self.plan.horizon_ms() } else { 0 };
+        let before_ms = self.plan.window_start(open_ms.saturating_sub(horizon_ms));
         let (pruned, span) = (self.pruned()?, self.ids.span_of(before_ms));
         let transaction = self.sql(self.db.unchecked_transaction())?;
         self.sql(transaction.execute_batch(&format!(
@@ -30,6 +31,10 @@ impl AuditFile {
              DELETE FROM metric_names WHERE metric NOT IN (SELECT metric FROM event_metrics);
              DELETE FROM metrics_out WHERE metric_id NOT IN (SELECT metric_id FROM metric_names);"
         )))?;
+        if self.sql(transaction.table_exists(None, "exceptions"))? {
+            let pruned = "DELETE FROM exceptions WHERE event NOT IN (SELECT event FROM events_in) AND event IS NOT NULL";
+            self.sql(transaction.execute_batch(pruned))?;
+        }
         self.sql(transaction.commit())
     }
 

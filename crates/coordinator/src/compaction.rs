@@ -23,6 +23,7 @@ use cortado_views::{Run, Scope, Tree};
 use self::planning::Planned;
 use super::reading;
 use super::state::compacting::{self, Compacting};
+use super::state::epochs::kept_ms;
 use super::stream::{Step, Stream};
 use crate::slot_round::SlotRound;
 
@@ -137,7 +138,7 @@ impl Stream {
         PartTerms {
             retired_ms,
             erased_ms: self.erased_ms(),
-            kept_ms: retired_ms.saturating_sub(self.plan.reach_ms()),
+            kept_ms: kept_ms(&self.plan, retired_ms, &self.state.epochs()),
             step_ms: self.plan.retention_step_ms(),
             block_bytes: (ENTRY_BYTES / 2 / self.slots.len().max(1)).min(BATCH_BYTES),
             letters: compacting.letters.clone(),
@@ -177,7 +178,7 @@ impl Stream {
             return self.assemble(facts, out, job, Vec::new());
         }
         let panes = self.state.index.all_panes();
-        let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
+        let request = self.fold_request(facts.jobs[job].stream(), (cut, self.state.epochs()), batches, &panes, scope);
         let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = Some(Destination::Parts(step.names));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use cortado_core::coordinator::{Facts, StreamLog};
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Edge, JobId, SlotSet};
 use cortado_stream::Cut;
@@ -48,7 +49,7 @@ impl Stream {
     pub(super) fn fold_request(
         &self,
         log: &StreamLog,
-        cut: Cut,
+        (cut, epochs): (Cut, Epochs),
         batches: BatchSet,
         panes: &BTreeSet<i64>,
         scope: Scope,
@@ -57,7 +58,7 @@ impl Stream {
         let near =
             self.state.mark_mixed_keys(log, &self.plan, near, matches!(scope, Scope::Compact(_)));
         let schema_set = log.newest_set().unwrap_or(0);
-        FoldRequest { cut, batches, near, scope, schema_set, views: Vec::new() }
+        FoldRequest { cut, batches, near, epochs, scope, schema_set, views: Vec::new() }
     }
 
     /// The slots that may have events of a fold.

@@ -90,8 +90,8 @@ impl Pins {
         }
         self.keep(facts.now, (job, id), pin);
         let snapshot = Box::new(Snapshot { id, ..pinned.snapshot });
-        let tail =
-            frame::to_postcard(&(&pinned.cut, &snapshot.late, &snapshot.unknown, &snapshot.failed));
+        let Snapshot { late, unknown, failed, epochs, .. } = &*snapshot;
+        let tail = frame::to_postcard(&(&pinned.cut, late, unknown, failed, epochs));
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
         origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));

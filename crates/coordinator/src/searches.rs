@@ -82,12 +82,19 @@ impl Stream {
         let times = Vec::from_iter(BTreeSet::from_iter(probes.iter().map(|probe| probe.at_ms)));
         for close in times.chunk_by(|a, b| b.saturating_sub(*a) <= self.plan.reach_ms()) {
             let span = self.plan.span_of(close[0], close[close.len() - 1]);
-            batch_set::extend(&mut near, &self.state.kept_batches(&self.plan, &span, &cut));
+            // An event of a later time has taken its id, too.
+            let span = span.start..span.end.saturating_add(self.plan.reach_ms());
+            let batches = match self.plan.has_horizon() {
+                true => self.state.kept_batches(&self.plan, &span, &cut),
+                false => self.state.all_batches(&cut),
+            };
+            batch_set::extend(&mut near, &batches);
         }
         let request = FoldRequest {
             cut,
             batches: BatchSet::new(),
             near: self.state.mark_mixed_keys(log, &self.plan, near, true),
+            epochs: self.state.epochs(),
             scope: Scope::Find(probes.to_vec(), end),
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),

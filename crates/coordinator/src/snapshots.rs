@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_protocol::{JobId, NodeId};
@@ -185,6 +186,7 @@ impl Stream {
             cut: cut.clone(),
             checkpoint: self.state.gone_before(),
             from_ms: snapshot.from_ms,
+            epochs: snapshot.epochs.clone(),
             counted,
         }
     }
@@ -205,7 +207,7 @@ impl Stream {
         } else {
             self.state.index.valid_in(&events.times)
         };
-        Some(Snapshot { counted, ..events })
+        Some(Snapshot { counted, epochs: moment.epochs.clone(), ..events })
     }
 
     /// What all queries wait for, if anything.
@@ -240,6 +242,7 @@ impl Stream {
             late: self.state.late_times(&self.plan),
             unknown: BTreeMap::new(),
             failed: BTreeMap::new(),
+            epochs: Epochs::default(),
             outbox: None,
         }
     }
@@ -286,6 +289,7 @@ impl Stream {
         let snapshot = Snapshot {
             failed: failed.filter(|(_, failed)| !failed.is_empty()).collect(),
             counted: counted.sum(),
+            epochs: manifest.epochs.clone(),
             views: statuses(log, manifest),
             unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),
             ..events

@@ -21,6 +21,7 @@ use super::age::Age;
 
 pub(super) mod compacting;
 mod compaction;
+pub(crate) mod epochs;
 pub(super) mod errand;
 mod hold;
 mod index;

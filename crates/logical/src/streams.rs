@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::view::{MIXED_KEYS, Shards, Snapshot};
 use cortado_protocol::{Coverage, Edge, JobId};
 use cortado_types::Field;
@@ -60,6 +61,9 @@ pub struct StreamCut {
     pub counted: u64,
     /// See [`Snapshot::schema_set`].
     pub schema_set: u32,
+    /// See [`Snapshot::epochs`].
+    #[serde(default, skip_serializing_if = "Epochs::is_first")]
+    pub epochs: Epochs,
     /// The payloads of the batches that the query's transaction has not committed yet. With these, `counted` is only an
     /// upper bound.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -88,6 +92,7 @@ impl From<&Snapshot> for StreamCut {
             times: snapshot.times.clone(),
             counted,
             schema_set,
+            epochs: snapshot.epochs.clone(),
             uncommitted: Vec::new(),
         }
     }

@@ -29,6 +29,7 @@ mod copies;
 mod coverage;
 pub mod crash;
 pub mod entry;
+pub mod epochs;
 pub mod event;
 pub mod expiry;
 pub mod frame;

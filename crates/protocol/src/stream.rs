@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::epochs::Arrival;
 use crate::outbox::{Found, OutboxRequest};
 use crate::view::{ViewRequest, ViewResponse};
 use crate::{Coverage, Edge, NodeId, PartOf, Rules, Slot, frame};
@@ -356,16 +357,26 @@ pub struct EventTerms {
     pub id_hash: Option<u128>,
     /// A hash of the spelling of its key, if it comes from a part and is compared by that.
     pub spelling: Option<u32>,
+    /// When it has arrived, if its stream has no horizon.
+    #[serde(skip)]
+    pub arrival: Option<Arrival>,
+    /// Whether the part of such a stream says that it does not count. The event that is the reason may be gone.
+    #[serde(skip)]
+    pub is_outranked: bool,
 }
 
 impl StoredEvent {
-    /// The bytes of the events of a slot. Their terms follow as a second value, if any has some.
+    /// The bytes of the events of a slot. Their terms follow as a second value, if any has some, and their arrivals as
+    /// a third.
     #[must_use]
     pub fn encode_all(events: &[Self]) -> Bytes {
         let terms = Vec::from_iter(events.iter().map(|event| event.terms));
         match terms.iter().all(|terms| *terms == EventTerms::default()) {
             true => frame::to_postcard(&events),
-            false => frame::to_postcard(&(events, terms)),
+            false => {
+                let arrivals = terms.iter().map_while(|of| Some((of.arrival?, of.is_outranked)));
+                frame::to_postcard_with_tail(&(events, &terms), &Vec::from_iter(arrivals))
+            }
         }
     }
 
@@ -374,7 +385,13 @@ impl StoredEvent {
     /// # Errors
     /// If the bytes are no events.
     pub fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, frame::FrameError> {
-        let (mut events, terms): (Vec<Self>, Vec<EventTerms>) = frame::with_optional_tail(bytes)?;
+        let (mut events, rest): (Vec<Self>, _) = postcard::take_from_bytes(bytes)
+            .map_err(|_| frame::FrameError::Malformed("not events"))?;
+        let (mut terms, arrivals): (Vec<EventTerms>, Vec<(Arrival, bool)>) =
+            if rest.is_empty() { Default::default() } else { frame::with_optional_tail(rest)? };
+        for (terms, (arrival, is_outranked)) in terms.iter_mut().zip(arrivals) {
+            (terms.arrival, terms.is_outranked) = (Some(arrival), is_outranked);
+        }
         events.iter_mut().zip(terms).for_each(|(event, terms)| event.terms = terms);
         Ok(events)
     }

@@ -9,6 +9,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::epochs::Epochs;
 use crate::gaps::{LateGaps, ViewGaps};
 use crate::late_times::LateTimes;
 use crate::outbox::Position;
@@ -362,6 +363,9 @@ pub struct Snapshot {
     /// The events that views leave out. They travel in the tail, too.
     #[serde(skip)]
     pub failed: BTreeMap<ViewId, Vec<FailedEvents>>,
+    /// Those of the kept batches. They travel in the tail, too.
+    #[serde(skip)]
+    pub epochs: Epochs,
     /// Where the cut ends in the outbox. The reader takes it from the cut.
     #[doc(hidden)]
     #[serde(skip)]

@@ -4,6 +4,10 @@
 //! most the horizon, whether that one counts or not. The earliest such event is its *original*. The event is a
 //! duplicate if it has the original's content, and otherwise a conflict. So each outcome depends only on the cut.
 //!
+//! A stream without a horizon orders them by their [arrival](cortado_protocol::epochs) instead, and there an event is
+//! preceded by all that were kept when it came. Retired events go as soon as parts have the outcomes that depend on
+//! them, so the *standing* of an event in a part holds for good.
+//!
 //! Each event has the horizon that was in force when it was sent. A *correction* outranks the event that it names, and
 //! every event within the horizon of that one. These are *deleted*, but still keep later events from counting.
 //!

@@ -53,8 +53,8 @@ pub(crate) fn encode<'l>(
     let (packed, identity) = Packed::new(facts, lines, Density::Quick);
     let terms = Terms::of(facts);
     let bytes = match Annex::of(facts) {
-        Some(annex) => frame::to_postcard(&(MARK, &packed, &terms, Some(annex))),
-        None => frame::to_postcard_with_tail(&(MARK, &packed), &terms),
+        None if terms.arrivals.is_empty() => frame::to_postcard_with_tail(&(MARK, &packed), &terms),
+        annex => frame::to_postcard_with_tail(&(MARK, &packed, &terms, annex), &terms.arrivals),
     };
     let terms = terms.encode();
     let plain_bytes = packed.plain_bytes() + terms.len();
@@ -89,7 +89,10 @@ pub fn delta_identity(delta: &[u8]) -> Option<u64> {
 /// What follows the mark.
 fn sections(bytes: &[u8]) -> Option<(Packed, Terms, Option<Annex>)> {
     let (packed, rest) = postcard::take_from_bytes(bytes).ok()?;
-    let (terms, annex) =
+    let (mut terms, rest): (Terms, _) =
+        if rest.is_empty() { Default::default() } else { postcard::take_from_bytes(rest).ok()? };
+    let annex;
+    (annex, terms.arrivals) =
         if rest.is_empty() { Default::default() } else { frame::with_optional_tail(rest).ok()? };
     Some((packed, terms, annex))
 }
@@ -210,6 +213,7 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
         let mut event = StoredEvent { position: place.position, ..stored(place.batch, fact, line) };
         event.terms.id_hash = Some(id);
         event.terms.spelling = Some(fact.spelling.id).filter(|_| fact.spelling != Spelling::ANY);
+        event.terms.is_outranked = fact.arrival.is_some() && standing != Standing::Counts;
         if standing == Standing::Erased {
             event.id.clear();
         }
@@ -231,8 +235,8 @@ pub fn without_columns(delta: Bytes) -> Result<Bytes, DeltaError> {
 }
 
 fn stored(batch: u64, fact: &Fact<'_>, line: &[u8]) -> StoredEvent {
-    let &Fact { id, at_ms, content, position, horizon_ms, .. } = fact;
-    let terms = EventTerms { horizon_ms, ..EventTerms::default() };
+    let &Fact { id, at_ms, content, position, horizon_ms, arrival, .. } = fact;
+    let terms = EventTerms { horizon_ms, arrival, ..EventTerms::default() };
     let (id, raw) = (id.to_owned(), Bytes::copy_from_slice(line));
     StoredEvent { batch, position, at_ms, id, content, raw, terms }
 }

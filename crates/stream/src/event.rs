@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::content_hash;
 use cortado_protocol::stream::Place;
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,8 @@ pub struct Fact<'a> {
     pub(crate) spelling: Spelling,
     /// Its horizon in milliseconds, unless that is the one with which the stream began.
     pub(crate) horizon_ms: Option<i64>,
+    /// When it has arrived, if its stream has no horizon.
+    pub(crate) arrival: Option<Arrival>,
     /// What a part knows of it. Its `position` is then its row there.
     pub kept: Option<Kept>,
     /// Its values, while it is mapped or visited with its line.
@@ -45,6 +48,7 @@ impl<'a> Fact<'a> {
             paths: 0..0,
             spelling: Spelling::ANY,
             horizon_ms: None,
+            arrival: None,
             kept: None,
             carried: Carried::default(),
         }

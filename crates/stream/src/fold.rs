@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{FinalError, Scratch};
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Slot, SlotSet};
@@ -16,6 +17,7 @@ use crate::batch_set::{Batch, contains, extend, insert, minus};
 use crate::dedup::{Dedup, Role, Sighting, SlotIds};
 use crate::delta::Delta;
 use crate::event::Facts;
+use crate::plan::NO_HORIZON_MS;
 
 /// The stored batches of a stream.
 pub trait Deltas {
@@ -73,6 +75,8 @@ pub struct Input<'i> {
     pub horizon_ms: i64,
     /// Whether all events have that one.
     pub has_one_horizon: bool,
+    /// The epochs of the batches.
+    pub epochs: &'i Epochs,
 }
 
 /// What takes the deduplicated events.
@@ -129,12 +133,15 @@ impl<'w> Worker<'w> {
     ) -> Result<Vec<(Slot, S::Answer)>, FinalError> {
         self.ids.begin(self.slots, input.near, self.now, self.ids_memory);
         self.ids.drop_cold(self.now, input.horizon_ms);
+        if input.horizon_ms == NO_HORIZON_MS {
+            self.ids.keep_only(input.near);
+        }
         let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
         let mut batches = self.deltas.list(input.batches)?.into_iter();
         loop {
             let mut dedups: Vec<_> = states
                 .iter()
-                .map(|_| Dedup::new(input.horizon_ms, input.has_one_horizon, input.role))
+                .map(|_| Dedup::new((input.horizon_ms, input.epochs), input.has_one_horizon, input.role))
                 .collect();
             let mut bytes = 0;
             // The other half is for the spare room of lists, and for sorting.

@@ -80,6 +80,7 @@ pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::sent_time::SentTime;
+pub use plan::identity::untimed;
 pub use plan::{
     AlertRule, Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, Rollup,
     StreamPlan, Timing, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,

@@ -7,6 +7,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use cortado_engine::{MapError, Mapped, slot_of};
 use cortado_json::Document;
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::limits::{ENTRY_BYTES, EVENT_BYTES, EVENTS_PER_BATCH, SLOTS};
 use cortado_protocol::outbox::Probe;
 use cortado_protocol::stream::{EventTerms, Place, Publisher, StoredEvent, StreamHeader};
@@ -302,6 +303,8 @@ impl<'b> Reader<'b> {
         let mut places = vec![NONE; self.counting.texts().all().count()];
         let layout = self.schemas.columns(self.plan).layout();
         let (mut all, mut deltas) = (Facts::default(), Vec::new());
+        let arrival = (!self.plan.has_horizon())
+            .then_some(Arrival { since_ms: i64::MIN, stamp_ms: self.sent.at_ms });
         for (slot, events) in (0..).zip(of_slots).filter(|(_, events)| !events.is_empty()) {
             // A delta contains only the texts of its own events, in the order of their first use.
             let mut list = |numbers: &[u32]| {
@@ -328,6 +331,7 @@ impl<'b> Reader<'b> {
                     keys: list(keys),
                     paths: list(paths),
                     horizon_ms,
+                    arrival,
                     carried,
                     ..fact
                 });
@@ -375,7 +379,7 @@ impl<'b> Reader<'b> {
             target.id.clone()
         });
         let content = match self.event.read(line) {
-            Ok(event) => id.content(event, self.schemas.rules(), &mut self.text),
+            Ok(event) => self.plan.content(event, self.schemas.rules(), &mut self.text),
             Err(_) => TOMBSTONE,
         };
         let Target { at_ms, horizon_ms, .. } = *target;
@@ -435,7 +439,7 @@ impl<'b> Reader<'b> {
             cells.truncate(start);
         }
         let counted = counting.of(event)?;
-        let content = plan.event_id().content(event, rules, text);
+        let content = plan.content(event, rules, text);
         let horizon_ms = columns.horizon_ms(at_ms);
         Ok(Event {
             line,

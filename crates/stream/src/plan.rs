@@ -7,7 +7,7 @@ mod columns;
 mod document;
 mod event_time;
 mod field;
-mod identity;
+pub(crate) mod identity;
 mod options;
 mod panes;
 mod parts;
@@ -23,6 +23,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use cortado_engine::CompileError;
+use cortado_json::Node;
 use cortado_protocol::Rules;
 
 use check::{
@@ -58,6 +59,9 @@ const ID_SPANS: i64 = 6;
 /// A window of a stream: its number in the plan, and where it starts (milliseconds since the Unix
 /// epoch).
 pub type WindowKey = (u16, i64);
+
+/// The horizon of a stream that has none: 557 years, and longer than any that a plan can name.
+pub(crate) const NO_HORIZON_MS: i64 = (1 << 44) - 1;
 
 /// A parsed and checked plan of a stream. Cloning is cheap.
 ///
@@ -259,6 +263,9 @@ impl StreamPlan {
         };
         let Retention { lateness_ms, horizon_ms, retention_ms, step_ms, shortest_ms } =
             Retention::new(&stream, &mut checked, &alarms).map_err(here)?;
+        let has_horizon =
+            stream.horizon.is_some() || !has_columns || id.fields().is_empty() || rules < Rules::V4;
+        let horizon_ms = if has_horizon { horizon_ms } else { NO_HORIZON_MS };
         Ok(Self(Arc::new(Checked {
             source: (text.to_owned(), rules),
             longest_horizon_ms: horizon_ms,
@@ -422,6 +429,19 @@ impl StreamPlan {
         self.0.horizon_ms
     }
 
+    /// Whether it has begun with a horizon. Otherwise an id is taken while its event is kept, and the first event to
+    /// [arrive](cortado_protocol::epochs) counts.
+    #[must_use]
+    pub fn has_horizon(&self) -> bool {
+        self.0.horizon_ms != NO_HORIZON_MS
+    }
+
+    /// The hash that tells a duplicate from a conflict.
+    pub(crate) fn content(&self, event: Node<'_>, rules: Rules, buffer: &mut Vec<u8>) -> u64 {
+        let time = self.event_time().field().filter(|_| !self.has_horizon());
+        self.event_id().content(event, time, rules, buffer)
+    }
+
     /// The length of a span in which ids are looked for, in milliseconds: a multiple of the length of
     /// windows of the plan's first kind.
     pub fn id_span_ms(&self) -> i64 {
@@ -490,7 +510,7 @@ impl StreamPlan {
     #[must_use]
     pub fn retires_for_size(&self, until_ms: i64, watermark_ms: i64) -> Option<i64> {
         let step = self.retention_step_ms()?;
-        let wanted = until_ms.saturating_add(self.reach_ms());
+        let wanted = until_ms.saturating_add(if self.has_horizon() { self.reach_ms() } else { 0 });
         let wanted = start_of(wanted.saturating_add(step - 1), step);
         let latest = start_of(watermark_ms.saturating_sub(self.0.shortest_ms), step);
         Some(wanted.min(latest))

@@ -11,12 +11,13 @@
 //! batches.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::{EventChunk, EventColumn};
 use cortado_engine::{FinalError, Scratch, ScratchError};
+use cortado_protocol::epochs::Epochs;
 use hashbrown::HashSet;
 
 use crate::batch_set::Batch;
@@ -45,6 +46,8 @@ pub struct Scan<'s> {
     pub wanted: &'s [EventColumn],
     /// The horizon with which the stream began, in milliseconds.
     pub horizon_ms: i64,
+    /// The epochs of the batches.
+    pub epochs: &'s Epochs,
     /// Events of other times are left out, but may keep these from counting.
     pub times: &'s Range<i64>,
     /// Bytes of memory for sorting.
@@ -214,7 +217,7 @@ fn repeats(
     deltas(&mut |batch, delta| {
         scan.scratch.between()?;
         for fact in &Delta::open(delta)?.facts()?.facts {
-            let event = Sighting::new(batch, fact, scan.horizon_ms);
+            let event = Sighting::new(batch, fact, scan.horizon_ms).in_epoch(scan.epochs);
             tail.add(&event, scan.memory);
             add(event)?;
         }
@@ -239,6 +242,8 @@ fn repeats(
     let mut repeats = BTreeMap::<_, Positions>::new();
     // The corrections of an id, and the last event of each of its spellings.
     let (mut corrections, mut last) = (Vec::<Sighting>::new(), Vec::<Sighting>::new());
+    // The times of all its events, if these come in the order of their arrival.
+    let mut times = BTreeSet::new();
     let mut judge = |event: Sighting| {
         let mut mark = |sighting: &Sighting| {
             repeats.entry(sighting.batch()).or_default().insert(sighting.row())
@@ -250,9 +255,18 @@ fn repeats(
             overruled.iter().chain(event.is_tombstone().then_some(&event)).for_each(mark);
             return corrections.push(event);
         }
-        if last.iter().any(|earlier| earlier.has_key_of(&event) && earlier.reaches(&event))
-            || corrections.iter().any(|correction| correction.overrules(&event))
-        {
+        let is_preceded = match (event.arrival, last.first()) {
+            (Some(_), Some(earlier)) => {
+                times.insert(earlier.at_ms);
+                let reach = event.reach();
+                times.range(reach.start()..).next().is_some_and(|at_ms| reach.contains(at_ms))
+            }
+            _ => {
+                times.clear();
+                last.iter().any(|earlier| earlier.has_key_of(&event) && earlier.reaches(&event))
+            }
+        };
+        if is_preceded || corrections.iter().any(|correction| correction.overrules(&event)) {
             mark(&event);
         }
         last.retain(|earlier| earlier.spelling != event.spelling);

@@ -7,7 +7,7 @@ use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::{Slot, SlotSet, frame};
 
 use crate::dedup::{Dedup, Sighting};
-use crate::event::Facts;
+use crate::event::{Facts, Standing};
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::Columns;
 
@@ -34,14 +34,15 @@ pub fn find_ids(
     };
     let meets = |probe: &Probe, other: &Sighting| {
         let horizon_ms = columns.horizon_ms(probe.at_ms).unwrap_or(input.horizon_ms);
-        (-horizon_ms..=other.horizon_ms).contains(&other.at_ms.saturating_sub(probe.at_ms))
+        other.at_ms >= input.epochs.since_ms
+            && (-horizon_ms..=other.horizon_ms).contains(&other.at_ms.saturating_sub(probe.at_ms))
     };
     let judge = |found: &mut Found, dedup: &Dedup<'_>| {
         for (at, probe) in (0..).zip(probes) {
             let all = || dedup.sightings(&probe.id).filter(is_before_end);
             let is_deleted = |event: &Sighting| {
                 let mut corrections = all().take_while(|other| !other.is_sent);
-                event.is_tombstone() || corrections.any(|correction| correction.overrules(event))
+                event.is_tombstone() || event.standing() == Standing::Erased || corrections.any(|correction| correction.overrules(event))
             };
             let mut met = all().filter(|other| meets(probe, other)).peekable();
             if met.peek().is_some() {

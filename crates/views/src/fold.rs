@@ -83,7 +83,7 @@ fn with_input<T>(
     request: &FoldRequest,
     work: impl FnOnce(&Input<'_>) -> T,
 ) -> T {
-    let (FoldRequest { batches, scope, .. }, near) = (request, &request.near_batches());
+    let (FoldRequest { batches, scope, epochs, .. }, near) = (request, &request.near_batches());
     let role = |event: &Sighting| {
         let is_in_scope = match scope {
             Scope::New { .. } | Scope::Compact(_) | Scope::Find(..) => true,
@@ -99,7 +99,7 @@ fn with_input<T>(
         }
     };
     let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
-    work(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon })
+    work(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon, epochs })
 }
 
 /// Like [`fold_views`] for a scope with partial states, before the answers are encoded.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::stream::Place;
 use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
@@ -25,6 +26,8 @@ pub struct FoldRequest {
     /// All batches of the cut that may have an event within the horizon of one that is folded, with `batches`.
     /// See also [`MIXED_KEYS`].
     pub near: BatchSet,
+    /// Their epochs.
+    pub epochs: Epochs,
     /// Which of their events are folded.
     pub scope: Scope,
     /// The schema set whose columns the events are read with.

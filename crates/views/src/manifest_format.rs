@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use cortado_engine::view::Lineage;
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
@@ -55,12 +56,14 @@ pub(crate) struct FieldsV26 {
     pub(crate) v25: FieldsV25,
     /// Of the views that have some.
     pub(crate) lacking: BTreeMap<ViewId, Lacking>,
+    /// See [`Manifest::epochs`](crate::Manifest::epochs).
+    pub(crate) epochs: Epochs,
 }
 
 impl Format {
     /// The oldest format that holds these fields.
     pub(crate) fn oldest_for(newest: FieldsV26) -> Self {
-        if !newest.lacking.is_empty() {
+        if !newest.lacking.is_empty() || !newest.epochs.is_first() {
             return Self::V26(newest);
         }
         let fields = newest.v25;
@@ -92,7 +95,7 @@ impl Format {
             Self::V25(fields) => fields,
             Self::V26(fields) => return fields,
         };
-        FieldsV26 { v25, lacking: BTreeMap::new() }
+        FieldsV26 { v25, lacking: BTreeMap::new(), epochs: Epochs::default() }
     }
 }
 
@@ -108,7 +111,7 @@ mod tests {
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
             let lacking = failing.iter().map(|view| (*view, [(0, Lack::unknown())].into()));
             let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
-            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect() }))
+            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect(), epochs: Epochs::default() }))
         };
         let (v23, v24) = (encode(0, &[], &[]), encode(7, &[], &[]));
         let (v25, v26) = (encode(7, &[ViewId(4)], &[]), encode(7, &[ViewId(4)], &[ViewId(4)]));

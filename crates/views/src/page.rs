@@ -61,8 +61,8 @@ mod stored_views {
     }
 }
 
-/// What follows a stored snapshot whose views have shards.
-type ShardedTail = (BTreeMap<ViewId, Vec<UnknownColumns>>, BTreeMap<ViewId, (Sharding, Vec<Run>)>);
+/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, and its epochs.
+type Sharded = BTreeMap<ViewId, (Sharding, Vec<Run>)>;
 
 /// A view as of one cut.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +117,15 @@ pub struct Page {
     pub next: Option<Vec<u8>>,
 }
 
+/// The cut of a snapshot, and the snapshot with the fields that travel in the tail of its answer.
+#[must_use]
+pub fn with_tail(snapshot: Snapshot, tail: &[u8]) -> (Cut, Snapshot) {
+    let (cut, late, unknown, failed, epochs): (Cut, _, _, _, _) =
+        frame::first_of_postcard(tail).unwrap_or_default();
+    let outbox = cut.outbox();
+    (cut, Snapshot { late, unknown, failed, epochs, outbox, ..snapshot })
+}
+
 impl Pinned {
     /// Its stored form, at the end of a stream.
     #[must_use]
@@ -124,11 +133,11 @@ impl Pinned {
         let sharded = self.views.iter().filter(|(_, view)| view.sharding.shards > 0);
         let sharded =
             sharded.map(|(id, view)| (*id, (view.sharding, run_format::left_out(&view.runs))));
-        let tail: ShardedTail = (self.snapshot.unknown.clone(), sharded.collect());
-        if tail.1.is_empty() {
+        let tail: (_, Sharded) = (self.snapshot.unknown.clone(), sharded.collect());
+        if tail.1.is_empty() && self.snapshot.epochs.is_first() {
             Compressed::with_tail(self, &tail.0)
         } else {
-            Compressed::of(&(self, tail))
+            Compressed::with_tail(&(self, tail), &self.snapshot.epochs)
         }
     }
 
@@ -139,14 +148,16 @@ impl Pinned {
     pub fn unpack(packed: &Compressed) -> Result<Self, TreeError> {
         let bytes = packed.bytes()?;
         let (mut pinned, tail): (Self, _) = postcard::take_from_bytes(&bytes)?;
-        let (unknown, mut sharded): ShardedTail =
+        let (unknown, tail) =
+            if tail.is_empty() { Default::default() } else { postcard::take_from_bytes(tail)? };
+        let (mut sharded, epochs): (Sharded, _) =
             if tail.is_empty() { Default::default() } else { frame::with_optional_tail(tail)? };
         for (id, view) in &mut pinned.views {
             let (sharding, runs) = sharded.remove(id).unwrap_or_default();
             view.sharding = sharding;
             view.runs.extend(runs);
         }
-        pinned.snapshot.unknown = unknown;
+        (pinned.snapshot.unknown, pinned.snapshot.epochs) = (unknown, epochs);
         Ok(pinned)
     }
 }

@@ -137,6 +137,7 @@ pub(crate) fn request() -> FoldRequest {
     FoldRequest {
         cut: cut(),
         near: batches.clone(),
+        epochs: Default::default(),
         batches,
         scope,
         schema_set: 0,

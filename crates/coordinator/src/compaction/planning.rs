@@ -137,6 +137,7 @@ impl Planner<'_> {
         let is_long = batches >= (most / share).max(2)
             || batches > 0 && state.tail_bytes() >= 4 * memory.stream_part() / share.min(16);
         is_long
+            || self.manifest.is_some_and(|of| of.epochs.kept_ms() < of.epochs.since_ms)
             || ended >= (most / 64).max(8)
             || self.has_many_outputs()
             || is_quiet && !self.outdated_parts(false).is_empty()
@@ -148,8 +149,11 @@ impl Planner<'_> {
         let end = |(edge, end): (Edge, u64)| {
             let source = self.stream.state.sources.get(&edge)?;
             let publisher = self.log.publishers.get(&edge);
+            let holds_retired_events = self.manifest.is_some_and(|manifest| {
+                manifest.epochs.of((edge, end.saturating_sub(1))) < manifest.epochs.since_ms
+            });
             let resumes =
-                !all && !source.ended && publisher.is_some_and(|own| source.is_of_file(own));
+                !all && !holds_retired_events && !source.ended && publisher.is_some_and(|own| source.is_of_file(own));
             Some((edge, end.saturating_sub(resumes.into())))
         };
         self.cut.edges().filter_map(end).collect()

@@ -11,6 +11,7 @@ use cortado_stream::{Checkpoint, StreamPlan};
 
 use super::State;
 use super::compacting::Compacting;
+use super::epochs::kept_ms;
 use crate::age::Age;
 
 impl State {
@@ -105,6 +106,7 @@ impl State {
         }
         next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|source| !source.ended));
         let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
+        let kept_ms = kept_ms(plan, before_ms, &self.next_epochs(plan, before_ms));
         next.remove(|_, part| match &part.holds {
             // A new coordinator reads the rounds of windows from their floor on.
             Holds::Rows { edge, numbers, .. } if !plan.has_columns() => {
@@ -114,7 +116,7 @@ impl State {
                 part.until_ms <= before_ms
                     && hooks.iter().all(|done| done.of(*edge).0 >= numbers.end)
             }
-            _ => part.until_ms <= before_ms.saturating_sub(plan.reach_ms()),
+            _ => part.until_ms <= kept_ms,
         });
         next.dropped.retain(|part| part.generation() >= Some(known_below));
         next.valid.retain(|window, _| plan.end_of(*window) > before_ms);

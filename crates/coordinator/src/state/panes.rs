@@ -55,7 +55,7 @@ impl State {
     }
 
     /// Adds the parts whose panes pass a test.
-    fn with_parts(
+    pub(super) fn with_parts(
         &self,
         mut batches: BatchSet,
         test: impl Fn(RangeInclusive<i64>) -> bool,
@@ -75,6 +75,9 @@ impl State {
         if times.is_empty() {
             return BatchSet::new();
         }
+        if !plan.has_horizon() {
+            return self.batches_for_scan(times, cut);
+        }
         // A correction also outranks earlier events.
         let end =
             times.end.saturating_add(if self.has_corrections() { plan.reach_ms() } else { 0 });
@@ -92,6 +95,11 @@ impl State {
         batches: &BatchSet,
         cut: &Cut,
     ) -> BatchSet {
+        if !plan.has_horizon() {
+            let mut all = self.all_batches(cut);
+            batch_set::extend(&mut all, batches);
+            return all;
+        }
         let is_met = |others: &BatchSet| batch_set::intersects(others, batches);
         let parts = Vec::from_iter(
             self.compacted().events().filter(|(part, _)| batches.contains_key(part)),

@@ -340,6 +340,7 @@ impl State {
         for (key, window) in retired.collect::<Vec<_>>() {
             self.keep_behind(plan, key, window.batches);
         }
+        self.index.behind.retain(|_, batches| plan.has_horizon() || !batches.is_empty());
         self.windows.retire(plan, before_ms);
         self.index.dirty.retain(|key| plan.end_of(*key) > before_ms);
         self.sources.retain(|edge, _| !left.cut.is_over(*edge));

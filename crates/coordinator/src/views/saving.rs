@@ -121,8 +121,11 @@ impl Stream {
         batch: &mut OutputBatch,
         passed_ms: Option<i64>,
     ) {
-        if let (Some(live), Some(left)) = (&mut self.state.views.live, &batch.retired) {
+        let Some(left) = &batch.retired else { return };
+        let epochs = self.state.next_epochs(&self.plan, left.retired_ms());
+        if let Some(live) = &mut self.state.views.live {
             let mut manifest = live.manifest.clone();
+            manifest.epochs = epochs;
             // A retirement may have begun before the stream lost its retention. It shortens the life of no view.
             let retention_ms = self.plan.retention_ms().unwrap_or(FOREVER_MS);
             let aged_ms =

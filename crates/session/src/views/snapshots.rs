@@ -101,15 +101,7 @@ async fn snapshot(
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))),
             tail,
         )) => {
-            let (cut, late, unknown, failed): (Cut, LateTimes, _, _) =
-                frame::first_of_postcard(&tail).unwrap_or_default();
-            Ok(Some(Arc::new(Snapshot {
-                late,
-                unknown,
-                failed,
-                outbox: cut.outbox(),
-                ..*snapshot
-            })))
+            Ok(Some(Arc::new(cortado_views::with_tail(*snapshot, &tail).1)))
         }
         Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _))
         | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),

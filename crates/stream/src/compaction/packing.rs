@@ -18,7 +18,7 @@ use super::letters;
 use crate::decoder::stored_columns;
 use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
-use crate::event::{Facts, Kept, Standing};
+use crate::event::{Fact, Facts, Kept, Standing};
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::{Columns, StreamPlan, start_of};
 use crate::statement::TOMBSTONE;
@@ -30,7 +30,7 @@ pub struct PartTerms {
     pub retired_ms: i64,
     /// Earlier events are erased.
     pub erased_ms: i64,
-    /// Earlier events are left out, since they are beyond the horizon of all others.
+    /// Earlier events are left out, since they decide nothing about others.
     pub kept_ms: i64,
     /// Events that retire in different steps of this length go to different parts.
     pub step_ms: Option<i64>,
@@ -203,7 +203,8 @@ impl Sink for Packing<'_> {
                         standing = Standing::Erased;
                     }
                     let kept = Kept { id: event.id.into(), place: event.place, standing };
-                    state.rows.push(block::Row::new(fact, kept, line, text));
+                    let fact = Fact { arrival: event.arrival, ..fact.clone() };
+                    state.rows.push(block::Row::new(&fact, kept, line, text));
                 }
                 Ok::<_, FinalError>(())
             })?;

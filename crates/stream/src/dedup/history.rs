@@ -1,6 +1,7 @@
 //! The events with one id, and their outcomes.
 
 use super::sighting::Sighting;
+use crate::event::Standing;
 
 /// What an event is to a fold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,11 +96,22 @@ impl<'h> History<'h> {
             return (Outcome::Deleted, event);
         }
         let original = if event.is_sent { &self.events[self.original(event)].event } else { event };
-        (Outcome::of(event, original), original)
+        let outcome = match (Outcome::of(event, original), event.standing()) {
+            // Its original is retired. It may be a dead letter, whose values must remain erasable.
+            (Outcome::Counted, Standing::Repeats) => Outcome::Conflict,
+            (Outcome::Counted, Standing::Erased) => Outcome::Deleted,
+            (outcome, _) => outcome,
+        };
+        (outcome, original)
     }
 
     /// The index of the original of one of the events.
     pub fn original(self, event: &Sighting) -> usize {
+        if event.arrival.is_some() {
+            let own = self.events.partition_point(|seen| seen.event < *event);
+            let earlier = &self.events[..if event.is_late() { 0 } else { own }];
+            return earlier.iter().position(|seen| seen.event.reaches(event)).unwrap_or(own);
+        }
         let first = self.events.partition_point(|seen| !seen.event.reaches(event));
         first + self.events[first..].iter().take_while(|seen| !seen.event.has_key_of(event)).count()
     }
@@ -115,8 +127,13 @@ impl<'h> History<'h> {
         let end = |earlier: &Sighting| later.partition_point(|to| earlier.reaches(&to.event));
         let before =
             self.events[..at].iter().map(|seen| &seen.event).rfind(|earlier| earlier.covers(event));
-        let reached =
-            if has_one_horizon { &later[before.map_or(0, end)..end(event)] } else { later };
+        let reached = match event.arrival {
+            _ if !has_one_horizon => later,
+            None => &later[before.map_or(0, end)..end(event)],
+            // A new event is in the last epoch, so all later ones have its reach.
+            Some(_) if event.is_late() || self.original(event) != at => &[],
+            Some(_) => later,
+        };
         let mut rest = later;
         context(reached).filter(move |old| self.original(old) == at).map(move |old| {
             rest = &rest[rest.iter().take_while(|seen| seen.role != Role::Context).count()..];

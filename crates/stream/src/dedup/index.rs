@@ -3,6 +3,7 @@
 //! It is a cache. Each segment knows its batches, so the index can drop one that is cold, damaged or can't be
 //! written. The next fold that needs these batches reads them from the log again.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::{Scratch, ScratchError};
@@ -56,6 +57,8 @@ pub(crate) struct IdIndex {
     /// When the last fold began, and the bytes of memory that it allowed.
     used: Duration,
     memory: usize,
+    /// All batches and parts of a stream without a horizon. No segment of it gets cold, so new ones leave others out.
+    pub(super) live: Option<Arc<BatchSet>>,
     /// Why a segment was lost.
     pub(super) error: Option<ScratchError>,
 }
@@ -135,8 +138,9 @@ impl IdIndex {
         let most = RECENT.min(self.memory / 4 / size_of::<Sighting>());
         if self.recent.len() + self.recent_batches.len() > most {
             if let Err(error) = self.flush(scratch) {
-                self.lose(error);
+                self.error = Some(error);
             }
+            self.recount();
             self.shrink();
         }
     }
@@ -184,8 +188,11 @@ impl IdIndex {
         scratch: &dyn Scratch,
     ) -> Result<Segment, ScratchError> {
         let mut filter = Filter::for_ids(len);
-        let sightings = sightings.map(|read| read.inspect(|sighting| filter.insert(sighting.id)));
-        let run = Run::write(scratch, sightings)?;
+        let gone = self.live.as_ref().map(|live| minus(&batches, live)).unwrap_or_default();
+        let sightings = sightings
+            .filter(|read| !read.as_ref().is_ok_and(|sighting| contains(&gone, sighting.batch())))
+            .map(|read| read.inspect(|sighting| filter.insert(sighting.id)));
+        let (run, batches) = (Run::write(scratch, sightings)?, minus(&batches, &gone));
         Ok(Segment { run, filter, batches, used: self.used })
     }
 
@@ -234,6 +241,7 @@ mod tests {
             id,
             at_ms: -i64::from(position),
             horizon_ms: 0,
+            arrival: None,
             is_sent: true,
             kept: None,
             spelling: 1,
@@ -279,6 +287,20 @@ mod tests {
     }
 
     #[test]
+    fn without_a_horizon_the_disk_holds_few_ids_of_batches_that_parts_have_replaced() {
+        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        for batch in 0..200 {
+            let mut live = batches(batch, batch + 1);
+            extend(&mut live, &batches(0, 1));
+            index.begin(&live, Duration::ZERO, 100_000);
+            index.live = Some(Arc::new(live));
+            add(&mut index, batch, &disk);
+            assert!([0, batch].iter().all(|batch| finds(&mut index, sighting(*batch, 5))));
+        }
+        assert!(disk.used() < 30 * 100 * BATCH as usize, "{}", disk.used());
+    }
+
+    #[test]
     fn the_disk_holds_little_more_than_the_horizon() {
         let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
         for batch in 0..200_u64 {
@@ -287,7 +309,7 @@ mod tests {
             add(&mut index, batch, &disk);
             index.drop_cold(now);
             assert!(finds(&mut index, sighting(first, 0)));
-            assert!(disk.used() < 30 * 74 * BATCH as usize, "{batch}: {}", disk.used());
+            assert!(disk.used() < 30 * (size_of::<super::super::sighting::Record>() + 2) * BATCH as usize, "{batch}: {}", disk.used());
         }
         assert!(!intersects(index.batches(), &batches(0, 170)));
     }

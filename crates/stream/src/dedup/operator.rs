@@ -4,6 +4,7 @@
 //! lacking then, and [`Dedup::sort`].
 
 use cortado_engine::Scratch;
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 
@@ -16,6 +17,7 @@ use crate::event::Fact;
 /// Collects the history of each id in a group of batches of one slot.
 pub struct Dedup<'d> {
     horizon_ms: i64,
+    epochs: &'d Epochs,
     role: &'d dyn Fn(&Sighting) -> Role,
     events: Vec<Seen>,
     /// The batches whose events it has: first those that were added, then also those of the index.
@@ -32,9 +34,13 @@ pub struct Dedup<'d> {
 }
 
 impl<'d> Dedup<'d> {
-    pub(crate) fn new(horizon_ms: i64, thins: bool, role: &'d dyn Fn(&Sighting) -> Role) -> Self {
+    pub(crate) fn new(
+        (horizon_ms, epochs): (i64, &'d Epochs),
+        thins: bool,
+        role: &'d dyn Fn(&Sighting) -> Role,
+    ) -> Self {
         let (events, known, ids, id_ends, wanted) = Default::default();
-        Self { horizon_ms, role, events, known, ids, id_ends, wanted, thin_at: 0, thins }
+        Self { horizon_ms, epochs, role, events, known, ids, id_ends, wanted, thin_at: 0, thins }
     }
 
     /// Adds the events of a batch, which get the next numbers. Returns the bytes of memory that they may take.
@@ -42,8 +48,8 @@ impl<'d> Dedup<'d> {
         let (before, horizon_ms) = (self.ids.len(), self.horizon_ms);
         insert(&mut self.known, batch);
         for fact in facts {
-            let (event, number) =
-                (Sighting::new(batch, fact, horizon_ms), self.events.len() as u32);
+            let event = Sighting::new(batch, fact, horizon_ms).in_epoch(self.epochs);
+            let number = self.events.len() as u32;
             self.events.push(Seen { event, role: (self.role)(&event), number });
             self.ids.push_str(fact.id);
             self.id_ends.push(self.ids.len());
@@ -136,7 +142,7 @@ impl<'d> Dedup<'d> {
         if role == Role::Ignored {
             return;
         }
-        self.events.push(Seen { event, role, number: Seen::FOUND });
+        self.events.push(Seen { event: event.in_epoch(self.epochs), role, number: Seen::FOUND });
         if self.thins && self.events.len() > self.thin_at {
             self.sort();
             let relevant: Vec<_> = self.histories().flat_map(History::relevant).collect();

@@ -12,7 +12,7 @@ use cortado_protocol::content_hash;
 use super::sighting::{IdHash, Record, Sighting};
 
 /// Sightings of a block, which takes just under 4 KiB.
-const BLOCK: usize = 56;
+const BLOCK: usize = 46;
 const CHECKSUM_BYTES: usize = 8;
 const BLOCK_BYTES: usize = BLOCK * size_of::<Record>() + CHECKSUM_BYTES;
 /// Bytes that are written at once.

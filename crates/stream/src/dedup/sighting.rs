@@ -1,11 +1,16 @@
 //! What deduplication knows of an event.
 
+use std::cmp::Ordering;
+use std::ops::RangeInclusive;
+
+use cortado_protocol::epochs::{Arrival, Epochs};
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, wide_hash};
 
 use crate::batch_set::Batch;
 use crate::event::{Fact, Spelling, Standing};
 use crate::statement::TOMBSTONE;
+use crate::untimed;
 
 /// 128 bits that stand for an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +39,7 @@ impl From<IdHash> for u128 {
 
 /// An event. Sightings are ordered by id, and those of one id as deduplication orders them, behind its
 /// corrections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sighting {
     pub(crate) id: IdHash,
     /// Whether it is no correction.
@@ -48,12 +53,30 @@ pub struct Sighting {
     pub(crate) content: u64,
     pub(super) spelled_content: u32,
     pub(crate) horizon_ms: i64,
+    /// Only a stream without a horizon has it.
+    pub(crate) arrival: Option<Arrival>,
     /// The part that has it, its row there, and its standing.
     pub kept: Option<(Edge, u16, Standing)>,
 }
 
+impl Ord for Sighting {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let rank = |of: &Self| {
+            let arrival = of.arrival.filter(|_| of.is_sent);
+            (of.is_sent, arrival.ok_or(of.at_ms), of.spelling, of.place, of.kept)
+        };
+        self.id.cmp(&other.id).then_with(|| rank(self).cmp(&rank(other)))
+    }
+}
+
+impl PartialOrd for Sighting {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
 /// A sighting in a file.
-pub(super) type Record = [[u8; 8]; 9];
+pub(super) type Record = [[u8; 8]; 11];
 /// The number of a batch has the other bits of a word.
 const POSITION_BITS: u32 = 16;
 
@@ -72,8 +95,33 @@ impl Sighting {
             content: fact.content,
             spelled_content,
             horizon_ms: fact.horizon_ms.unwrap_or(horizon_ms),
+            arrival: fact.arrival,
             kept: fact.kept.map(|kept| (edge, fact.position as u16, kept.standing)),
         }
+    }
+
+    /// Gives an event of a batch its epoch. The id index may have that of another coordinator.
+    pub(crate) fn in_epoch(mut self, epochs: &Epochs) -> Self {
+        let batch = self.batch();
+        if let (Some(arrival), None) = (&mut self.arrival, self.kept) {
+            arrival.since_ms = epochs.of(batch);
+        }
+        self
+    }
+
+    /// Whether it has arrived before the epoch that began with this time.
+    pub fn is_before_epoch(&self, since_ms: i64) -> bool {
+        self.arrival.is_some_and(|arrival| arrival.since_ms < since_ms)
+    }
+
+    /// Whether its window was retired when it arrived.
+    pub(super) fn is_late(&self) -> bool {
+        self.arrival.is_some_and(|arrival| self.at_ms < arrival.since_ms)
+    }
+
+    /// What its part says of it, if the events that have decided that may be gone.
+    pub(crate) fn standing(&self) -> Standing {
+        self.arrival.and(self.kept).map_or(Standing::Counts, |(.., standing)| standing)
     }
 
     /// The batch or the part that has it.
@@ -95,6 +143,7 @@ impl Sighting {
     /// any copy of that event.
     pub(crate) fn overrules(&self, other: &Self) -> bool {
         match other.is_sent {
+            true if self.is_late() => false,
             true if self.at_ms <= other.at_ms => self.reaches(other),
             true => other.reaches(self),
             false => self.at_ms == other.at_ms && self.place > other.place,
@@ -117,13 +166,24 @@ impl Sighting {
 
     /// Whether two events with one key have one content by their rules.
     pub(super) fn has_content_of(&self, other: &Self) -> bool {
+        if self.arrival.is_some() {
+            return untimed(self.content) == untimed(other.content);
+        }
         self.content == other.content
             && (self.spelling != other.spelling || self.spelled_content == other.spelled_content)
     }
 
-    /// Whether it is within the horizon of a later event.
+    /// The times of the events that keep it from counting if they precede it.
+    pub(crate) fn reach(&self) -> RangeInclusive<i64> {
+        let first_ms = self.at_ms.saturating_sub(self.horizon_ms);
+        self.arrival.map_or(first_ms..=i64::MAX, |arrival| {
+            first_ms.max(arrival.since_ms)..=self.at_ms.saturating_add(self.horizon_ms)
+        })
+    }
+
+    /// Whether it is in the reach of a later event.
     pub fn reaches(&self, later: &Self) -> bool {
-        self.at_ms >= later.at_ms.saturating_sub(later.horizon_ms)
+        later.reach().contains(&self.at_ms)
     }
 
     /// Whether both events have one time and one content.
@@ -136,15 +196,20 @@ impl Sighting {
             *self;
         let (part, row, standing) = kept
             .map_or((0, 0, 0), |(part, row, standing)| (part.0, u64::from(row), standing as u64));
-        let rest = (horizon_ms.unsigned_abs() << 2 | standing) << POSITION_BITS | row;
+        let (has_arrival, since, stamp) = self.arrival.map_or((0, 0, 0), |arrival| {
+            (1, arrival.since_ms.cast_unsigned(), arrival.stamp_ms.cast_unsigned())
+        });
+        let rest =
+            ((horizon_ms.unsigned_abs() << 1 | has_arrival) << 2 | standing) << POSITION_BITS | row;
         let spelled = u64::from(spelling) << u32::BITS | u64::from(spelled_content);
         let line = place.batch << POSITION_BITS | u64::from(place.position);
-        [id.high, id.low, at_ms.cast_unsigned(), place.edge.0, line, content, spelled, part, rest]
+        let (at_ms, edge) = (at_ms.cast_unsigned(), place.edge.0);
+        [id.high, id.low, at_ms, edge, line, content, spelled, part, rest, since, stamp]
             .map(u64::to_le_bytes)
     }
 
     pub(super) fn decode(record: &Record) -> Self {
-        let [high, low, at_ms, edge, line, content, spelled, part, rest] =
+        let [high, low, at_ms, edge, line, content, spelled, part, rest, since, stamp] =
             record.map(u64::from_le_bytes);
         let place = Place {
             edge: Edge(edge),
@@ -155,7 +220,9 @@ impl Sighting {
         Self {
             id: IdHash { high, low },
             is_sent: !place.is_correction(),
-            horizon_ms: (rest >> (POSITION_BITS + 2)).cast_signed(),
+            horizon_ms: (rest >> (POSITION_BITS + 3)).cast_signed(),
+            arrival: (rest >> (POSITION_BITS + 2) & 1 == 1)
+                .then_some(Arrival { since_ms: since.cast_signed(), stamp_ms: stamp.cast_signed() }),
             kept: (part != 0).then(|| {
                 let standing = [Standing::Counts, Standing::Repeats, Standing::Erased]
                     [(rest >> POSITION_BITS) as usize % 4 % 3];

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::ScratchError;
@@ -44,6 +45,12 @@ impl SlotIds {
     pub(crate) fn begin(&mut self, slots: SlotSet, near: &BatchSet, now: Duration, memory: usize) {
         let all = slots.or(self.0.keys().copied().collect());
         slots.iter().for_each(|slot| self.of(slot).begin(near, now, memory / all.len()));
+    }
+
+    /// A stream without a horizon has only these batches and parts.
+    pub(crate) fn keep_only(&mut self, live: &BatchSet) {
+        let live = Arc::new(live.clone());
+        self.0.values_mut().for_each(|index| index.live = Some(Arc::clone(&live)));
     }
 
     /// Drops the ids that no fold has needed for a quarter of the horizon: a late event may need them again.

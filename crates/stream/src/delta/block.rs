@@ -123,6 +123,7 @@ impl Row {
             spelling: fact.spelling,
             carried: Carried { layout: fact.carried.layout, cells: &[] },
             horizon_ms: fact.horizon_ms,
+            arrival: fact.arrival,
             ..Fact::new("", fact.at_ms, fact.content, 0)
         };
         Self { fact, kept, id, line, cells, texts }
@@ -254,7 +255,8 @@ fn events_of(rows: &[&Row]) -> Bytes {
         last = place;
     }
     let packed = Packed::new(&facts, rows.iter().map(|row| &row.line[..]), Density::Dense).0;
-    frame::to_postcard(&(packed, Compressed::of(&(Terms::of(&facts), origins))))
+    let terms = Terms::of(&facts);
+    frame::to_postcard(&(packed, Compressed::with_tail(&(&terms, origins), &terms.arrivals)))
 }
 
 /// A block whose head is read and checked. Each section is checked when it is read.
@@ -327,7 +329,10 @@ impl<'r> Block<'r> {
     pub(super) fn opened(&self) -> Result<Opened, FinalError> {
         let (packed, rest) = self.packed()?;
         let open = || {
-            let (unpacked, (terms, origins)) = (packed.unpack()?, rest.value().ok()?);
+            let (unpacked, rest) = (packed.unpack()?, rest.bytes().ok()?);
+            let ((mut terms, origins), arrivals): ((Terms, _), _) =
+                frame::with_optional_tail(&rest).ok()?;
+            terms.arrivals = arrivals;
             Some(Box::new((packed, unpacked, terms, Some(origins))))
         };
         open().ok_or(FinalError::Damaged)

@@ -1,6 +1,7 @@
-//! The spellings and the horizons of the events of a delta.
+//! The spellings, the horizons and the arrivals of the events of a delta.
 
 use bytes::Bytes;
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::frame;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +12,9 @@ use crate::event::{Fact, Facts, Spelling};
 pub(super) struct Terms {
     spellings: Vec<Spelling>,
     horizons: Vec<Option<i64>>,
+    /// They are the last section of a delta or a block.
+    #[serde(skip)]
+    pub(super) arrivals: Vec<Option<Arrival>>,
 }
 
 impl Terms {
@@ -26,11 +30,12 @@ impl Terms {
         Self {
             spellings: list(facts().map(|fact| fact.spelling), Spelling::ANY),
             horizons: list(facts().map(|fact| fact.horizon_ms), None),
+            arrivals: list(facts().map(|fact| fact.arrival), None),
         }
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        if *self == Self::default() { Bytes::new() } else { frame::to_postcard(self) }
+        if *self == Self::default() { Bytes::new() } else { frame::to_postcard_with_tail(self, &self.arrivals) }
     }
 
     pub(super) fn apply(&self, facts: &mut [Fact<'_>]) {
@@ -39,6 +44,9 @@ impl Terms {
         }
         for (fact, horizon_ms) in facts.iter_mut().zip(self.horizons.iter().cycle()) {
             fact.horizon_ms = *horizon_ms;
+        }
+        for (fact, arrival) in facts.iter_mut().zip(self.arrivals.iter().cycle()) {
+            fact.arrival = *arrival;
         }
     }
 }

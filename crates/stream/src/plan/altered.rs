@@ -19,6 +19,7 @@ impl StreamPlan {
             stream.insert("pane".to_owned(), span_text(self.pane_ms()).into());
             stream.insert("horizon".to_owned(), span_text(self.horizon_ms()).into());
             options.apply(stream);
+            stream.retain(|key, _| key != "horizon" || self.has_horizon());
         }
         let mut changed =
             Self::parse_under(&plan.to_string(), *rules).map_err(|error| error.message)?;

@@ -17,6 +17,9 @@ use crate::row_id::push_segment;
 /// Most fields of an id.
 const ID_FIELDS: usize = 8;
 
+/// The bits of the hash of a content that depend on the event's time.
+const TIME_BITS: u32 = 16;
+
 /// Longest id of an event, or part of one, in bytes.
 fn id_bytes(rules: Rules) -> usize {
     if rules >= Rules::V4 { 2 << 10 } else { 256 }
@@ -159,18 +162,33 @@ impl EventId {
         std::str::from_utf8(buffer).ok()
     }
 
-    /// The hash that tells a duplicate from a conflict. It leaves out the fields that are compared by value.
-    pub(crate) fn content(&self, event: Node<'_>, rules: Rules, buffer: &mut Vec<u8>) -> u64 {
-        let (mut omitted, mut len) = ([event; ID_FIELDS], 0);
+    /// The hash that tells a duplicate from a conflict. It leaves out the fields that are compared by value. The field
+    /// `time` changes only the bits that [`untimed`] drops.
+    pub(crate) fn content(
+        &self,
+        event: Node<'_>,
+        time: Option<&Field>,
+        rules: Rules,
+        buffer: &mut Vec<u8>,
+    ) -> u64 {
+        let (mut omitted, mut len) = ([event; ID_FIELDS + 1], 0);
         let by_value = self.typed_fields().filter(|_| rules.compares_values());
-        for part in by_value.filter_map(|field| field.find(event, rules)) {
+        let time = time.and_then(|field| field.find(event, rules));
+        for part in by_value.filter_map(|field| field.find(event, rules)).chain(time) {
             omitted[len] = part;
             len += 1;
         }
         buffer.clear();
         event.write_without(&omitted[..len], buffer);
-        content_hash(buffer)
+        let time = time.and_then(|time| time.text().map(str::as_bytes).or(time.spelling()));
+        content_hash(buffer) ^ time.map_or(0, |time| content_hash(time) >> (u64::BITS - TIME_BITS))
     }
+}
+
+/// What the hashes of two events have in common that differ only in their times, in a stream without a horizon.
+#[must_use]
+pub fn untimed(content: u64) -> u64 {
+    content >> TIME_BITS
 }
 
 /// The same id for all spellings of a UUID (RFC 9562 §4: letters of either case).

@@ -73,7 +73,11 @@ impl Changes<'_> {
             let context =
                 Vec::from_iter(history.all().filter(|seen| seen.role == Role::Context).copied());
             for old in context.iter().map(|seen| &seen.event).filter(|old| old.at_ms >= from_ms) {
-                self.change(old, History::of(&context).judge(old).0, history.judge(old), id, false);
+                let before = History::of(&context).judge(old).0;
+                // The original of such a repeat may be gone, and then nothing tells which count has it.
+                if before == Outcome::Counted || !old.is_before_epoch(from_ms) {
+                    self.change(old, before, history.judge(old), id, false);
+                }
             }
         }
         if correction.at_ms < from_ms || correction.is_tombstone() {

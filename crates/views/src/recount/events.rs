@@ -1,14 +1,13 @@
 //! Which events count, as of any cut.
 
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::stream::{Place, StoredEvent};
 use cortado_protocol::{Edge, wide_hash};
 use cortado_stream::rekey::rekeyed;
 use cortado_stream::statement::TOMBSTONE;
-use cortado_stream::{Cut, StreamPlan};
+use cortado_stream::{Cut, StreamPlan, untimed};
 use hashbrown::HashMap;
 
-/// The order puts the events of an id together, the earliest one first.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Event {
     /// A hash of its id.
     id: u128,
@@ -17,6 +16,22 @@ struct Event {
     place: Place,
     horizon_ms: i64,
     is_tombstone: bool,
+    arrival: Option<Arrival>,
+    /// Whether its part says that it does not count.
+    is_outranked: bool,
+    content: u64,
+}
+
+impl Event {
+    /// Puts the events of an id together, the one that counts first.
+    fn rank(&self) -> impl Ord + use<> {
+        (self.id, self.arrival.ok_or(self.at_ms), self.compared, self.place)
+    }
+
+    /// Whether events of this time were kept when it arrived.
+    fn has_met(&self, at_ms: i64) -> bool {
+        self.arrival.is_none_or(|arrival| at_ms >= arrival.since_ms)
+    }
 }
 
 /// How the rules of an event compare its key.
@@ -47,7 +62,7 @@ pub struct Deduplicated {
 impl KeptEvents {
     /// Adds events of a publisher.
     pub fn add(&mut self, plan: &StreamPlan, edge: Edge, events: &[StoredEvent]) {
-        for event @ &StoredEvent { batch, position, at_ms, .. } in events {
+        for event @ &StoredEvent { batch, position, at_ms, content, .. } in events {
             let by_spelling =
                 |spelling: Option<u32>| spelling.map_or(Compared::ByValue, Compared::BySpelling);
             let (id, compared) = match (event.terms.id_hash, rekeyed(plan, event)) {
@@ -59,11 +74,12 @@ impl KeptEvents {
             };
             let place = Place { edge, batch, position };
             let horizon_ms = event.terms.horizon_ms.unwrap_or(plan.horizon_ms());
-            let is_tombstone = place.is_correction() && event.content == TOMBSTONE;
+            let is_tombstone = place.is_correction() && content == TOMBSTONE;
             if place.is_correction() && event.terms.id_hash.is_some() {
                 self.1.push(self.0.len());
             }
-            self.0.push(Event { id, at_ms, compared, place, horizon_ms, is_tombstone });
+            let (arrival, is_outranked) = (event.terms.arrival, event.terms.is_outranked);
+            self.0.push(Event { id, at_ms, compared, place, horizon_ms, is_tombstone, arrival, is_outranked, content });
         }
     }
 
@@ -76,7 +92,7 @@ impl KeptEvents {
         for number in order.extract_if(.., |number| events[*number].place.is_correction()) {
             corrections.entry(events[number].id).or_default().push(number);
         }
-        order.sort_unstable_by_key(|number| &events[*number]);
+        order.sort_unstable_by_key(|number| events[*number].rank());
         for pair in order.windows(2).filter(|pair| events[pair[0]].id == events[pair[1]].id) {
             previous[pair[1]] = pair[0];
         }
@@ -94,11 +110,15 @@ impl KeptEvents {
 }
 
 impl Deduplicated {
-    /// Whether a cut has an event, no other one with its id that precedes it within the horizon, and no correction
-    /// of it.
+    /// Whether an event counts in a cut. If only its part speaks against it, the reason is retired, and was in each cut.
     pub(super) fn counts(&self, number: usize, cut: &Cut) -> bool {
+        self.is_first(number, cut)
+            && !(self.events[number].is_outranked && self.is_first(number, &self.whole))
+    }
+
+    /// The events that precede one and keep it from counting, the last one first.
+    fn rivals(&self, number: usize) -> impl Iterator<Item = &Event> {
         let event = &self.events[number];
-        let has = |event: &Event| cut.has(event.place.edge, event.place.batch);
         let before = |number: &usize| Some(self.previous[*number]).filter(|other| other != number);
         let earlier =
             std::iter::successors(before(&number), before).map(|other| &self.events[other]);
@@ -106,13 +126,26 @@ impl Deduplicated {
             other.compared == event.compared
                 || [other.compared, event.compared].contains(&Compared::ByValue)
         };
-        let near =
-            earlier.take_while(|other| event.at_ms.saturating_sub(other.at_ms) <= event.horizon_ms);
+        let is_near =
+            |other: &&Event| event.at_ms.abs_diff(other.at_ms) <= event.horizon_ms.unsigned_abs();
+        earlier
+            .take_while(move |other| event.arrival.is_some() || is_near(other))
+            .filter(move |other| is_near(other) && event.has_met(other.at_ms) && has_its_key(other))
+    }
+
+    /// Whether a cut has an event, no rival, and no correction of it.
+    fn is_first(&self, number: usize, cut: &Cut) -> bool {
+        let event = &self.events[number];
+        let has = |event: &Event| cut.has(event.place.edge, event.place.batch);
         let outranks = |correction: &Event| match event.at_ms.saturating_sub(correction.at_ms) {
             distance if event.place.is_correction() => {
                 distance == 0 && correction.place > event.place
             }
-            distance => (-correction.horizon_ms..=event.horizon_ms).contains(&distance),
+            distance => {
+                (-correction.horizon_ms..=event.horizon_ms).contains(&distance)
+                    && correction.has_met(correction.at_ms.min(event.at_ms))
+                    && event.has_met(correction.at_ms)
+            }
         };
         let mut corrections =
             self.corrections.get(&event.id).into_iter().flatten().map(|other| &self.events[*other]);
@@ -121,7 +154,15 @@ impl Deduplicated {
         {
             return false;
         }
-        has(event) && Some(event.at_ms) >= self.from_ms && !near.filter(has_its_key).any(has)
+        has(event) && Some(event.at_ms) >= self.from_ms && !self.rivals(number).any(has)
+    }
+
+    /// Whether an event has other content than its original, if its stream has no horizon.
+    #[must_use]
+    pub fn is_conflict(&self, number: usize) -> Option<bool> {
+        let event = &self.events[number];
+        let differs = |original: &Event| untimed(original.content) != untimed(event.content);
+        event.arrival.map(|_| self.rivals(number).last().is_some_and(differs))
     }
 
     /// Whether an event counts among all, and whether a statement has corrected any with its id.

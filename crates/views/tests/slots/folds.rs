@@ -100,6 +100,7 @@ impl Owner {
             cut: Cut::default(),
             batches,
             near,
+            epochs: Default::default(),
             scope,
             views: Vec::new(),
             schema_set: 0,

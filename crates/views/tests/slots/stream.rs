@@ -145,6 +145,7 @@ impl Stream {
                 })
             };
             let scan = Scan {
+epochs: &Default::default(),
                 columns,
                 wanted,
                 horizon_ms,

@@ -57,6 +57,7 @@ fn compact() -> Answer {
     let request = FoldRequest {
         cut: Cut::from_iter(ends),
         near: batches.clone(),
+        epochs: Default::default(),
         batches,
         scope: Scope::Compact(terms),
         schema_set: 0,
@@ -123,6 +124,7 @@ fn scanned(block: &[u8]) -> String {
     let (wanted, mut rows) = (PLAN.columns().typed(), Vec::new());
     let read = |range: Range<usize>| block.get(range).map(Bytes::copy_from_slice);
     let scan = Scan {
+epochs: &Default::default(),
         columns: PLAN.columns(),
         wanted: &wanted,
         horizon_ms: PLAN.horizon_ms(),

@@ -12,7 +12,7 @@ use super::owner::StreamOwner;
 use super::producer::{Habits, Way, producer};
 use super::views::Analyst;
 use crate::hosted::Hosted;
-use crate::scenario::Scenario;
+use crate::scenario::{Retention, Scenario};
 
 /// Publishers that are short begin so long after each other.
 const SHORT: Duration = Duration::from_millis(500);
@@ -35,6 +35,8 @@ impl StreamClients {
         }
         let mut owner =
             StreamOwner::new(job, 8, scenario.retention).reloading(scenario.schemas.clone());
+        // Despite a limit of bytes, such a stream keeps the events of a day.
+        owner.has_horizon = scenario.retention == Retention::Bytes || seed % 3 == 0;
         owner.progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
         if let Some(progress) = &owner.progress {
             all.push((

@@ -75,6 +75,8 @@ pub(crate) struct StreamOwner {
     /// Whether the stream keeps its events for a few seconds only, and then alerts have nothing to compare
     /// with.
     pub(super) retention: Retention,
+    /// Whether a stream with columns has a horizon.
+    pub(super) has_horizon: bool,
     /// Batches of rows and of events that were gone before they were read.
     pub(super) gone: [u64; 2],
     /// The newest schema set, and when each later one is put in force.
@@ -103,6 +105,7 @@ impl StreamOwner {
     pub(crate) fn new(job: JobId, slots: u8, retention: Retention) -> Self {
         Self {
             retention,
+            has_horizon: true,
             gone: [0; 2],
             set: 0,
             reloads: Vec::new(),
@@ -196,7 +199,8 @@ impl StreamOwner {
                 let (job, slots, tables) = (self.job, self.slots, Vec::new());
                 let has_schemas = !self.reloads.is_empty();
                 let plan_toml = match self.has_columns() {
-                    true => plans::with_columns(self.retention, has_schemas),
+                    true if self.has_horizon => plans::with_columns(self.retention, has_schemas),
+                    true => plans::without_horizon(&plans::with_columns(self.retention, has_schemas)),
                     false => plans::with_windows(self.retention, has_schemas),
                 };
                 let plan_name = "sim".to_owned();

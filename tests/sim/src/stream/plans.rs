@@ -17,8 +17,9 @@ idle = "4s"
 skew = "30d"
 future = "1m"
 seal = "6s"
-horizon = "2100ms"
 "#;
+
+const HORIZON: &str = "horizon = \"2100ms\"\n";
 
 const WINDOWS: &str = r#"[[windows]]
 output = "rows"
@@ -78,7 +79,7 @@ fn head(retention: Retention, has_schemas: bool) -> String {
         Retention::Bytes => LITTLE,
     };
     let schemas = has_schemas.then(|| format!("[schemas]\nenvelope = \"{ENVELOPE}\"\n"));
-    format!("{STREAM}{kept}{}", schemas.unwrap_or_default())
+    format!("{STREAM}{HORIZON}{kept}{}", schemas.unwrap_or_default())
 }
 
 /// The plan of a stream that counts in windows.
@@ -91,6 +92,11 @@ pub(super) fn with_columns(retention: Retention, has_schemas: bool) -> String {
     head(retention, has_schemas)
         .replace("time = \"at\"", &format!("time = \"ts\"\npane = \"{PANE_MS}ms\""))
         + COLUMNS
+}
+
+/// The same plan for a stream in which an id is taken while its event is kept.
+pub(super) fn without_horizon(plan: &str) -> String {
+    plan.replace(HORIZON, "")
 }
 
 /// The files of a schema set, with what `ALTER STREAM` has changed up to that set. Under lasting load, windows have to

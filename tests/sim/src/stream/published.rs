@@ -61,6 +61,11 @@ impl Generation {
         self.last.is_some() && (!self.edge.is_statement() || self.acknowledged.contains(&0))
     }
 
+    /// The time that a batch names.
+    pub(super) fn sent_at_ms(&self, batch: u64) -> i64 {
+        self.batches[&batch].header.sent_at_ms
+    }
+
     /// Its lines, and whether each is a valid event.
     pub(super) fn lines(&self) -> impl Iterator<Item = (Place, &Line, bool)> {
         self.batches.range(..self.end()).flat_map(move |(&batch, Batch { header, lines, .. })| {

@@ -109,6 +109,7 @@ impl Batches for LoggedBatches<'_> {
                 columns: &columns,
                 wanted,
                 horizon_ms,
+                epochs: &stream.cut.epochs,
                 times,
                 memory: self.memory,
                 scratch: self.scratch,

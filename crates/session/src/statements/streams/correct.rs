@@ -125,7 +125,10 @@ async fn check_no_retired_twin(
     changed: &ChangedStream,
     new: Events,
 ) -> Result<(), Error> {
-    let Some(retired_ms) = run.txn.retired_ms(changed.stream.job()) else { return Ok(()) };
+    let retired_ms = run.txn.retired_ms(changed.stream.job());
+    let Some(retired_ms) = retired_ms.filter(|_| changed.validator.schema.plan.has_horizon()) else {
+        return Ok(());
+    };
     let probes =
         blocking(move || new.probes(|target| *new.validator.horizon(target).start() < retired_ms))
             .await?;

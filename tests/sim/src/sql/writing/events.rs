@@ -21,8 +21,9 @@ const STEP_MINUTES: i64 = 10;
 
 /// The statements that create a stream and its view. They may run again.
 pub(super) fn definitions(stream: &str, retires: bool) -> [String; 2] {
+    let horizon = if stream == STREAMS[0] { "" } else { ", horizon = '30m'" };
     let retention = match retires {
-        true => format!(", retention = '{}m', horizon = '30m'", KEPT * STEP_MINUTES),
+        true => format!(", retention = '{}m'{horizon}", KEPT * STEP_MINUTES),
         false => String::new(),
     };
     [

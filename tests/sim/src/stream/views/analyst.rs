@@ -455,8 +455,7 @@ impl Analyst {
             (Step::Snapshot, ViewResponse::Snapshot(mut snapshot)) => {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
                 let cut;
-                (cut, snapshot.late, snapshot.unknown, snapshot.failed) =
-                    frame::first_of_postcard(&tail).map_err(|error| error.to_string())?;
+                (cut, *snapshot) = cortado_views::with_tail(*snapshot, &tail);
                 let is_ready = |view: &Followed| {
                     snapshot
                         .views

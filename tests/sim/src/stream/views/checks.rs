@@ -38,7 +38,7 @@ impl Analyst {
     ) -> Result<Checked, String> {
         let end = owner.end.as_ref().ok_or("the stream has not ended")?;
         let model =
-            Model::of(&owner.published.borrow().generations, |at, batch| owner.counts(at, batch));
+            Model::of(&owner.published.borrow().generations, owner.has_horizon, |at, batch| owner.counts(at, batch));
         let checkpoints = self
             .journal
             .checkpoints(end.retired.map_or(i64::MIN, |retired| retired.before_ms + PANE_MS));
@@ -98,7 +98,8 @@ impl Checker<'_> {
             return Err("it names another cut".to_owned());
         }
         let mut retirements = self.retirements.clone();
-        retirements.retain(|before_ms, _| Some(*before_ms) <= snapshot.from_ms);
+        let retired_ms = snapshot.from_ms.max(Some(snapshot.epochs.since_ms));
+        retirements.retain(|before_ms, _| Some(*before_ms) <= retired_ms);
         let mut kept = self.model.counted(cut, &retirements, snapshot.from_ms);
         let is_left_out =
             |at_ms: &i64| reading.times.contains(at_ms) && !snapshot.times.contains(at_ms);

@@ -18,6 +18,7 @@ pub(super) struct Event {
     pub(super) at_ms: i64,
     pub(super) place: Place,
     pub(super) content: u64,
+    sent_at_ms: i64,
 }
 
 /// What has become of a valid event.
@@ -36,21 +37,27 @@ pub(super) type Retirements = BTreeMap<i64, Cut>;
 #[derive(Default)]
 pub(super) struct Model {
     events: Vec<Event>,
+    has_horizon: bool,
     /// The lines that are no valid events.
     pub(super) invalid: Vec<Place>,
 }
 
 impl Model {
     /// `counts` says which batches of each generation count.
-    pub(super) fn of(generations: &[Generation], counts: impl Fn(usize, u64) -> bool) -> Self {
-        let mut model = Self::default();
+    pub(super) fn of(
+        generations: &[Generation],
+        has_horizon: bool,
+        counts: impl Fn(usize, u64) -> bool,
+    ) -> Self {
+        let mut model = Self { has_horizon, ..Self::default() };
         for (at, generation) in generations.iter().enumerate() {
             for (place, line, is_valid) in
                 generation.lines().filter(|(place, ..)| counts(at, place.batch))
             {
                 match *line {
                     Line::Event { id, content, at_ms } if is_valid => {
-                        model.events.push(Event { id, at_ms, place, content });
+                        let sent_at_ms = generation.sent_at_ms(place.batch);
+                        model.events.push(Event { id, at_ms, place, content, sent_at_ms });
                     }
                     _ => model.invalid.push(place),
                 }
@@ -70,6 +77,10 @@ impl Model {
         let has = |cut: &Cut, event: &Event| cut.has(event.place.edge, event.place.batch);
         let mut fates = Vec::new();
         for copies in self.events.chunk_by(|a, b| a.id == b.id) {
+            if !self.has_horizon {
+                fates.extend(by_arrival(copies.iter().filter(|event| has(cut, event)), retirements));
+                continue;
+            }
             for (nth, event) in copies.iter().enumerate().filter(|(_, event)| has(cut, event)) {
                 let retired =
                     retirements.range(event.at_ms + 1..).next().map_or(cut, |(_, cut)| cut);
@@ -104,6 +115,34 @@ impl Model {
             fates.filter(|(event, fate)| *fate == Fate::Counted && Some(event.at_ms) >= from_ms);
         counted.map(|(event, _)| event).collect()
     }
+}
+
+/// The fates of the events with one id in a stream without a horizon: they arrive one by one, and each counts unless
+/// the stream still keeps one of the others.
+fn by_arrival<'e>(
+    copies: impl Iterator<Item = &'e Event>,
+    retirements: &Retirements,
+) -> Vec<(Event, Fate)> {
+    let retired_before = |event: &Event| {
+        let mut all = retirements.range(0..).rev();
+        all.find(|(_, cut)| !cut.has(event.place.edge, event.place.batch)).map(|(at_ms, _)| *at_ms)
+    };
+    let mut copies = Vec::from_iter(copies);
+    copies.sort_by_key(|event| (retired_before(event), event.sent_at_ms, event.place));
+    let (mut kept, mut fates) = (Vec::<&Event>::new(), Vec::new());
+    for event in copies {
+        let is_kept = |other: &&Event| Some(other.at_ms) >= retired_before(event);
+        kept.retain(is_kept);
+        let fate = match kept.first() {
+            _ if !is_kept(&event) => Fate::TooLate,
+            None => Fate::Counted,
+            Some(first) if first.content == event.content => Fate::Duplicate,
+            Some(_) => Fate::Conflict,
+        };
+        kept.push(event);
+        fates.push((*event, fate));
+    }
+    fates
 }
 
 /// The rows of a view over these events.
