@@ -47,6 +47,8 @@ impl Stream {
         let (late, views) = self.gaps(log)?;
         let exist = match &gaps {
             Acknowledgement::Late(some) => some.without(&late.all).spans().is_empty(),
+            Acknowledgement::Conflicts(some) => (self.state.manifest())
+                .is_some_and(|manifest| some.without(&manifest.conflicts).spans().is_empty()),
             Acknowledgement::View(view, some) => {
                 views.get(&log.views.last_heir(*view)).is_some_and(|all| all.include(some))
             }
@@ -61,6 +63,7 @@ impl Stream {
 /// Takes the acknowledged gaps out of a snapshot.
 pub(super) fn hide_acknowledged(log: &StreamLog, snapshot: &mut Snapshot) {
     snapshot.late = snapshot.late.without(&log.acknowledged_late);
+    snapshot.conflicts.acknowledged.clone_from(&log.acknowledged_conflicts);
     for status in &mut snapshot.views {
         let gaps = log.views.acknowledged(status.id);
         // Retired failures only grow, so their number names them.

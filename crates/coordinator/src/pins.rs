@@ -90,8 +90,8 @@ impl Pins {
         }
         self.keep(facts.now, (job, id), pin);
         let snapshot = Box::new(Snapshot { id, ..pinned.snapshot });
-        let Snapshot { late, unknown, failed, epochs, .. } = &*snapshot;
-        let tail = frame::to_postcard(&(&pinned.cut, late, unknown, failed, epochs));
+        let Snapshot { late, unknown, failed, conflicts, epochs, .. } = &*snapshot;
+        let tail = frame::to_postcard(&(&pinned.cut, late, unknown, failed, conflicts, epochs));
         let response =
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot)));
         origins.iter().for_each(|origin| out.answer(*origin, response.clone(), tail.clone()));

@@ -6,6 +6,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
 use cortado_protocol::epochs::Epochs;
+use cortado_protocol::gaps::LateGaps;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_protocol::{JobId, NodeId};
@@ -242,6 +243,7 @@ impl Stream {
             late: self.state.late_times(&self.plan),
             unknown: BTreeMap::new(),
             failed: BTreeMap::new(),
+            conflicts: LateGaps::default(),
             epochs: Epochs::default(),
             outbox: None,
         }
@@ -289,6 +291,7 @@ impl Stream {
         let snapshot = Snapshot {
             failed: failed.filter(|(_, failed)| !failed.is_empty()).collect(),
             counted: counted.sum(),
+            conflicts: LateGaps { all: manifest.conflicts.clone(), ..LateGaps::default() },
             epochs: manifest.epochs.clone(),
             views: statuses(log, manifest),
             unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),

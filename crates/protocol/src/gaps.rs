@@ -50,7 +50,7 @@ impl ViewGaps {
     }
 }
 
-/// The events that came too late for a stream.
+/// The events that came too late for a stream, or its conflicts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LateGaps {
     /// All of them.

@@ -182,6 +182,8 @@ pub enum Acknowledgement {
     View(ViewId, ViewGaps),
     /// All events that a view leaves out, also the kept ones.
     Failures(ViewId, FailedPanes),
+    /// All conflicts so far.
+    Conflicts(LateTimes),
 }
 
 /// The number and the digest of some [`FailedEvents`], by the start of their times.
@@ -363,6 +365,9 @@ pub struct Snapshot {
     /// The events that views leave out. They travel in the tail, too.
     #[serde(skip)]
     pub failed: BTreeMap<ViewId, Vec<FailedEvents>>,
+    /// The times of the events that have become conflicts. They travel in the tail, too.
+    #[serde(skip)]
+    pub conflicts: LateGaps,
     /// Those of the kept batches. They travel in the tail, too.
     #[serde(skip)]
     pub epochs: Epochs,

@@ -412,11 +412,11 @@ pub(crate) fn lacks_of_view(
     let gaps = status.flat_map(|status| gaps::of_view(name, view, status, range));
     let unknown = snapshot.unknown.get(id).into_iter().flatten();
     let unknown = unknown.filter_map(|columns| gaps::of_columns(name, view, columns, range));
-    gaps.chain(unknown).chain(late::of_view(name, view, range, &snapshot.late)).collect()
+    gaps.chain(unknown).chain(late::of_view(name, view, range, snapshot)).collect()
 }
 
 /// Sentences about what the events of some times lack.
 pub(crate) fn lacks_of_stream(name: &str, snapshot: &Snapshot, times: &Range<i64>) -> Vec<String> {
-    let late = late::of_stream(name, times, &snapshot.late);
+    let late = late::of_stream(name, times, snapshot);
     gaps::of_stream(name, snapshot, times).into_iter().chain(late).collect()
 }

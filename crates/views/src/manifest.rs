@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_engine::view::Lineage;
 use cortado_protocol::epochs::Epochs;
+use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::{BatchSet, Succession, ViewId, ViewStatus};
 use cortado_protocol::{Coverage, frame};
 use cortado_stream::{Compressed, Cut, StreamPlan, batch_set, start_of};
@@ -73,6 +74,9 @@ pub struct Manifest {
     /// The number of shards of all views; 0 while their runs lie in the meta slot. It is stored from protocol 25 on.
     #[serde(skip)]
     pub shards: u8,
+    /// The times of all events that have become conflicts. They are stored in the newest format.
+    #[serde(skip)]
+    pub conflicts: LateTimes,
     /// The epochs of the batches, if the stream has no horizon. They are stored in the newest format.
     #[serde(skip)]
     pub epochs: Epochs,
@@ -138,7 +142,8 @@ impl Manifest {
             FieldsV25 { v24, lineages, shards: self.shards, sharded: sharded.collect(), repaired };
         let lacking = self.trees.iter().filter(|(_, tree)| !tree.lacking.is_empty());
         let lacking = lacking.map(|(view, tree)| (*view, tree.lacking.clone())).collect();
-        Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking, epochs: self.epochs.clone() })))
+        let (conflicts, epochs) = (self.conflicts.clone(), self.epochs.clone());
+        Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking, conflicts, epochs })))
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -149,7 +154,7 @@ impl Manifest {
         let bytes = packed.bytes()?;
         let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let FieldsV26 { v25, mut lacking, epochs } = Format::decode(rest)?.into_newest();
+        let FieldsV26 { v25, mut lacking, conflicts, epochs } = Format::decode(rest)?.into_newest();
         let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } = v25;
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
@@ -163,7 +168,7 @@ impl Manifest {
         if let Some(repair) = manifest.refolds.front_mut() {
             repair.keys = repaired;
         }
-        Ok(Self { statements, forgettings, shards, epochs, ..manifest })
+        Ok(Self { statements, forgettings, shards, conflicts, epochs, ..manifest })
     }
 
     /// A number that grows whenever values are deleted.

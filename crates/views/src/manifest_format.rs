@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use cortado_engine::view::Lineage;
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::frame::{self, FrameError};
+use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
@@ -51,11 +52,13 @@ pub(crate) struct FieldsV25 {
 }
 
 /// The fields of the newest format.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct FieldsV26 {
     pub(crate) v25: FieldsV25,
     /// Of the views that have some.
     pub(crate) lacking: BTreeMap<ViewId, Lacking>,
+    /// See [`Manifest::conflicts`](crate::Manifest::conflicts).
+    pub(crate) conflicts: LateTimes,
     /// See [`Manifest::epochs`](crate::Manifest::epochs).
     pub(crate) epochs: Epochs,
 }
@@ -63,7 +66,7 @@ pub(crate) struct FieldsV26 {
 impl Format {
     /// The oldest format that holds these fields.
     pub(crate) fn oldest_for(newest: FieldsV26) -> Self {
-        if !newest.lacking.is_empty() || !newest.epochs.is_first() {
+        if !newest.lacking.is_empty() || newest.conflicts.events() > 0 || !newest.epochs.is_first() {
             return Self::V26(newest);
         }
         let fields = newest.v25;
@@ -95,7 +98,7 @@ impl Format {
             Self::V25(fields) => fields,
             Self::V26(fields) => return fields,
         };
-        FieldsV26 { v25, lacking: BTreeMap::new(), epochs: Epochs::default() }
+        FieldsV26 { v25, ..FieldsV26::default() }
     }
 }
 
@@ -111,7 +114,7 @@ mod tests {
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
             let lacking = failing.iter().map(|view| (*view, [(0, Lack::unknown())].into()));
             let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
-            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect(), epochs: Epochs::default() }))
+            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect(), ..FieldsV26::default() }))
         };
         let (v23, v24) = (encode(0, &[], &[]), encode(7, &[], &[]));
         let (v25, v26) = (encode(7, &[ViewId(4)], &[]), encode(7, &[ViewId(4)], &[ViewId(4)]));

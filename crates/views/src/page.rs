@@ -61,7 +61,7 @@ mod stored_views {
     }
 }
 
-/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, and its epochs.
+/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, its conflicts and its epochs.
 type Sharded = BTreeMap<ViewId, (Sharding, Vec<Run>)>;
 
 /// A view as of one cut.
@@ -120,10 +120,10 @@ pub struct Page {
 /// The cut of a snapshot, and the snapshot with the fields that travel in the tail of its answer.
 #[must_use]
 pub fn with_tail(snapshot: Snapshot, tail: &[u8]) -> (Cut, Snapshot) {
-    let (cut, late, unknown, failed, epochs): (Cut, _, _, _, _) =
+    let (cut, late, unknown, failed, conflicts, epochs): (Cut, _, _, _, _, _) =
         frame::first_of_postcard(tail).unwrap_or_default();
     let outbox = cut.outbox();
-    (cut, Snapshot { late, unknown, failed, epochs, outbox, ..snapshot })
+    (cut, Snapshot { late, unknown, failed, conflicts, epochs, outbox, ..snapshot })
 }
 
 impl Pinned {
@@ -134,10 +134,11 @@ impl Pinned {
         let sharded =
             sharded.map(|(id, view)| (*id, (view.sharding, run_format::left_out(&view.runs))));
         let tail: (_, Sharded) = (self.snapshot.unknown.clone(), sharded.collect());
-        if tail.1.is_empty() && self.snapshot.epochs.is_first() {
+        let last = (self.snapshot.conflicts.all.clone(), self.snapshot.epochs.clone());
+        if tail.1.is_empty() && last == Default::default() {
             Compressed::with_tail(self, &tail.0)
         } else {
-            Compressed::with_tail(&(self, tail), &self.snapshot.epochs)
+            Compressed::with_tail(&(self, tail), &last)
         }
     }
 
@@ -150,14 +151,15 @@ impl Pinned {
         let (mut pinned, tail): (Self, _) = postcard::take_from_bytes(&bytes)?;
         let (unknown, tail) =
             if tail.is_empty() { Default::default() } else { postcard::take_from_bytes(tail)? };
-        let (mut sharded, epochs): (Sharded, _) =
+        let (mut sharded, last): (Sharded, _) =
             if tail.is_empty() { Default::default() } else { frame::with_optional_tail(tail)? };
         for (id, view) in &mut pinned.views {
             let (sharding, runs) = sharded.remove(id).unwrap_or_default();
             view.sharding = sharding;
             view.runs.extend(runs);
         }
-        (pinned.snapshot.unknown, pinned.snapshot.epochs) = (unknown, epochs);
+        pinned.snapshot.unknown = unknown;
+        (pinned.snapshot.conflicts.all, pinned.snapshot.epochs) = last;
         Ok(pinned)
     }
 }

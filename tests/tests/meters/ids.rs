@@ -11,6 +11,7 @@ tests::share_cluster!(
     [
         the_first_event_counts_whatever_time_a_repeat_has,
         no_retirement_changes_which_event_counts,
+        queries_warn_of_a_conflict_until_it_is_acknowledged,
         an_insert_finds_an_event_of_a_later_time
     ]
 );
@@ -78,6 +79,22 @@ fn no_retirement_changes_which_event_counts(cluster: Cluster) {
         (status["kept_bytes"].as_u64()? < 100).then_some(())
     });
     check(&meter, "11211", &["last,0"]);
+}
+
+fn queries_warn_of_a_conflict_until_it_is_acknowledged(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[&format!("{USAGE})"), TOTAL]);
+    let warnings = |query: &str| meter.ask(query).json()["warnings"].to_string();
+    meter.post(&[event("a", "06-01", 1), event("a", "06-02", 1)]);
+    assert!(!warnings("FROM total").contains("leaves out"));
+    for n in [2, 3] {
+        meter.post(&[event("a", "06-03", n)]);
+        for query in ["FROM total", "FROM usage"] {
+            assert!(warnings(query).contains("leaves out 1 event between 2024-06-03"), "{query}");
+        }
+        assert!(!warnings("FROM usage WHERE time < '2024-06-03'").contains("leaves out"));
+        meter.csv("ALTER STREAM usage ACKNOWLEDGE WARNINGS");
+        assert!(!warnings("FROM total").contains("leaves out"));
+    }
 }
 
 fn an_insert_finds_an_event_of_a_later_time(cluster: Cluster) {

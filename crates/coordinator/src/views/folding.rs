@@ -6,6 +6,7 @@
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::Outbox;
 use cortado_protocol::Coverage;
+use cortado_protocol::stream::LateSpan;
 use cortado_protocol::view::BatchSet;
 use cortado_stream::Cut;
 use cortado_views::{FoldRequest, Refold, Scope, Tree};
@@ -172,6 +173,10 @@ impl Maintenance<'_> {
         }
         if self.facts.config.planted == Some(PlantedBug::IgnoreDisplaced) {
             absorbed.displaced.clear();
+        }
+        for (&pane, change) in absorbed.counts.iter().filter(|(_, change)| change.conflicts > 0) {
+            let (times, events) = (self.stream.plan.span_of(pane, pane), change.conflicts.unsigned_abs());
+            self.live.manifest.conflicts.add(LateSpan { times, events });
         }
         let changed: Vec<_> = absorbed.counts.keys().copied().collect();
         if absorbed.statements.deleted > 0 && !absorbed.displaced.is_empty() {

@@ -80,6 +80,8 @@ pub struct StreamLog {
     pub seeds: BTreeSet<WebhookSeed>,
     /// The events that came too late, and of which queries do not warn.
     pub acknowledged_late: LateTimes,
+    /// The same of the conflicts.
+    pub acknowledged_conflicts: LateTimes,
 }
 
 impl StreamLog {
@@ -88,14 +90,17 @@ impl StreamLog {
         self.heritage.has_webhooks && !self.is_resumed
     }
 
-    /// Takes in an acknowledgement. One of late events includes the earlier ones, so the greatest holds.
+    /// Takes in an acknowledgement. One of late events or of conflicts includes the earlier ones, so the greatest holds.
     pub(crate) fn acknowledge(&mut self, gaps: Acknowledgement) {
         let rank = |late: &LateTimes| (late.events(), frame::to_postcard(late));
-        match gaps {
-            Acknowledgement::Late(late) if rank(&late) > rank(&self.acknowledged_late) => {
-                self.acknowledged_late = late;
+        let raise = |known: &mut LateTimes, new: LateTimes| {
+            if rank(&new) > rank(known) {
+                *known = new;
             }
-            Acknowledgement::Late(_) => {}
+        };
+        match gaps {
+            Acknowledgement::Late(late) => raise(&mut self.acknowledged_late, late),
+            Acknowledgement::Conflicts(all) => raise(&mut self.acknowledged_conflicts, all),
             Acknowledgement::View(view, gaps) => self.views.acknowledge(view, &gaps),
             Acknowledgement::Failures(view, panes) => self.views.accept(view, [panes]),
         }

@@ -95,6 +95,7 @@ pub fn changing_entries() -> [JobEntry; 11] {
             ViewId(4),
             [(i64::MIN, (1, 7)), (3_600_000, (2, 8))].into(),
         )),
+        JobEntry::Acknowledged(Acknowledgement::Conflicts(late(3))),
         JobEntry::Verdicts(vec![Verdict {
             edge: Edge::publisher("p", 1),
             number: 2,

@@ -32,6 +32,7 @@ pub fn snapshot() -> Snapshot {
     };
     Snapshot {
         failed: Default::default(),
+        conflicts: Default::default(),
         epochs: Default::default(),
         outbox: None,
         id: 7,

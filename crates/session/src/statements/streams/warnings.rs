@@ -14,12 +14,12 @@ use crate::views::named::{NamedStream, OpenView};
 use crate::views::{late, requests as views, snapshots};
 use crate::{Answer, Kind, Run, streams};
 
-/// Ends the warnings of the events that came too late, for a stream and all its views.
+/// Ends the warnings of late events and of conflicts, for a stream and all its views.
 pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
     let Some(stream) = run.txn.streams().await?.1.stream(name) else {
         return undefined(run.txn, Kind::Stream, name).await;
     };
-    let warnings = |cut: &Snapshot| Vec::from_iter(late::of_stream(name, &ALL_TIMES, &cut.late));
+    let warnings = |cut: &Snapshot| late::of_stream(name, &ALL_TIMES, cut);
     acknowledge(run, &stream, None, warnings).await?;
     Ok(Answer::Altered(name.to_owned()))
 }
@@ -31,9 +31,9 @@ pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<An
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
     let left = acknowledge(run, &named.stream, Some(&open), warnings).await?;
-    if left.late.events() > 0 {
+    if left.late.events() + left.conflicts.open().events() > 0 {
         run.cx.note(&format!(
-            "ALTER STREAM {} ACKNOWLEDGE WARNINGS ends the warnings of events that came too late",
+            "ALTER STREAM {} ACKNOWLEDGE WARNINGS ends the warnings of events that came too late, and of conflicts",
             named.stream.name
         ));
     }
@@ -71,7 +71,9 @@ async fn acknowledge(
         let is_new = all.iter().any(|failed| !failed.is_acknowledged);
         is_new.then_some(Acknowledgement::Failures(view.id, panes))
     });
-    for gaps in gaps.into_iter().chain(failures) {
+    let conflicts = (view.is_none() && before.conflicts.open().events() > 0)
+        .then(|| Acknowledgement::Conflicts(before.conflicts.all.clone()));
+    for gaps in gaps.into_iter().chain(failures).chain(conflicts) {
         views::record(&*port, stream.job(), ViewRequest::Acknowledge(gaps)).await?;
     }
     let after = look().await?.ok_or_else(Error::stale)?;
