@@ -5,17 +5,15 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::View;
-use cortado_protocol::{Edge, stream::StoredEvent, view::Snapshot};
-use cortado_protocol::epochs::Epochs;
-use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::stream::{Cursor, StreamRequest, StreamResponse};
-use cortado_protocol::view::{BatchSet, ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_protocol::epochs::Epochs;
+use cortado_protocol::stream::{Cursor, StoredEvent, StreamRequest, StreamResponse};
+use cortado_protocol::view::{BatchSet, Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
+use cortado_protocol::{Edge, JobId};
 use cortado_sdk::terms;
-use cortado_stream::Cut;
+use cortado_stream::{Cut, StreamPlan};
 use cortado_views::recount::LastRows;
 
-use cortado_stream::StreamPlan;
 use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
@@ -76,8 +74,9 @@ pub(crate) async fn epochs(
     let mut epochs = Epochs::default();
     if !plan.has_horizon() {
         let (query, views) = (terms::random(), Vec::new());
-        let (_, tail) = ask(cluster, job, ViewRequest::Snapshot { query, views, times: 0..0 }).await?;
-        epochs = cortado_views::with_tail(Snapshot::default(), &tail).1.epochs;
+        let (_, tail) =
+            ask(cluster, job, ViewRequest::Snapshot { query, views, times: 0..0 }).await?;
+        epochs = cortado_stream::snapshot_with_tail(Snapshot::default(), &tail).1.epochs;
     }
     Ok(move |edge, events: &mut [StoredEvent]| {
         for event in events.iter_mut().filter(|event| event.terms.id_hash.is_none()) {

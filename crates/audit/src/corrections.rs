@@ -96,11 +96,17 @@ impl AuditFile {
             let Some((number, content, was_counted)) = row else { continue };
             match events.outcome(at) {
                 // Without a horizon, the original of a repeat may be pruned.
-                (true, _) if !was_counted && self.plan.has_horizon() => label.execute(params![number, COUNTED])?,
+                (true, _) if !was_counted && self.plan.has_horizon() => {
+                    label.execute(params![number, COUNTED])?
+                }
                 (false, true) => label.execute(params![number, DELETED])?,
                 (false, false) if was_counted => label.execute(params![
                     number,
-                    if events.is_conflict(at).unwrap_or(copies[&content] == 1) { CONFLICT } else { DUPLICATE }
+                    if events.is_conflict(at).unwrap_or(copies[&content] == 1) {
+                        CONFLICT
+                    } else {
+                        DUPLICATE
+                    }
                 ])?,
                 _ => 0,
             };

@@ -65,7 +65,10 @@ impl AuditFile {
                 NotValid { place, why: error.to_string() }
             })?;
             let number = adding.add(publisher, event, json, &mut known).map_err(failed)?;
-            if publisher.edge().corrects_at(event.position) || event.terms.horizon_ms.is_some() || !plan.has_horizon() {
+            if publisher.edge().corrects_at(event.position)
+                || event.terms.horizon_ms.is_some()
+                || !plan.has_horizon()
+            {
                 corrections::note(&transaction, publisher.edge(), event, Some(number))
                     .map_err(failed)?;
             }
@@ -210,7 +213,11 @@ impl<'t> Adding<'t> {
         }
         let repeated = !others.is_empty();
         let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
-        let kind = if repeated && self.plan.has_horizon() { self.kind(id, origin(), content)? } else { COUNTED };
+        let kind = if repeated && self.plan.has_horizon() {
+            self.kind(id, origin(), content)?
+        } else {
+            COUNTED
+        };
         self.payload.clear();
         let field = self.plan.audit_payload_field().filter(|_| !self.keeps_whole_events);
         match field.map(|field| field.find(json, Rules::NEWEST)) {

@@ -178,7 +178,13 @@ impl Stream {
             return self.assemble(facts, out, job, Vec::new());
         }
         let panes = self.state.index.all_panes();
-        let request = self.fold_request(facts.jobs[job].stream(), (cut, self.state.epochs()), batches, &panes, scope);
+        let request = self.fold_request(
+            facts.jobs[job].stream(),
+            (cut, self.state.epochs()),
+            batches,
+            &panes,
+            scope,
+        );
         let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = Some(Destination::Parts(step.names));

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
+use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::gaps::LateGaps;
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::{Cut, StreamPlan};

@@ -14,6 +14,7 @@
 
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::outbox::Position;
+use cortado_protocol::view::Snapshot;
 use cortado_protocol::{Edge, content_hash, frame};
 use serde::{Deserialize, Serialize};
 
@@ -136,6 +137,15 @@ impl Cut {
     pub fn hash_text(&self) -> String {
         format!("{:016x}", content_hash(&frame::to_postcard(self)))
     }
+}
+
+/// The cut of a snapshot, and the snapshot with the fields that travel in the tail of its answer.
+#[must_use]
+pub fn snapshot_with_tail(snapshot: Snapshot, tail: &[u8]) -> (Cut, Snapshot) {
+    let (cut, late, unknown, failed, conflicts, epochs): (Cut, _, _, _, _, _) =
+        frame::first_of_postcard(tail).unwrap_or_default();
+    let outbox = cut.outbox();
+    (cut, Snapshot { late, unknown, failed, conflicts, epochs, outbox, ..snapshot })
 }
 
 /// Whether it is the edge of a publisher of an earlier generation.

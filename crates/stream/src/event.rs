@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use cortado_protocol::epochs::Arrival;
 use cortado_protocol::content_hash;
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::stream::Place;
 use serde::{Deserialize, Serialize};
 

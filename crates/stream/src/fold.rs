@@ -141,7 +141,9 @@ impl<'w> Worker<'w> {
         loop {
             let mut dedups: Vec<_> = states
                 .iter()
-                .map(|_| Dedup::new((input.horizon_ms, input.epochs), input.has_one_horizon, input.role))
+                .map(|_| {
+                    Dedup::new((input.horizon_ms, input.epochs), input.has_one_horizon, input.role)
+                })
                 .collect();
             let mut bytes = 0;
             // The other half is for the spare room of lists, and for sorting.

@@ -53,7 +53,7 @@ mod time;
 pub use batch_set::Batch;
 pub use compressed::Compressed;
 pub use counting::Counting;
-pub use cut::Cut;
+pub use cut::{Cut, snapshot_with_tail};
 pub use ddl::{alter, plan_of, statement_of, with_options};
 pub use decoder::{Decoder, Misfit, hidden_columns, implied_columns, layout_of, misfit_marker};
 pub use dedup::{Dedup, History, Outcome, Role, Seen, Sighting, SlotIds};
@@ -79,8 +79,8 @@ pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
 pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
-pub use plan::sent_time::SentTime;
 pub use plan::identity::untimed;
+pub use plan::sent_time::SentTime;
 pub use plan::{
     AlertRule, Assigner, Column, Columns, DEAD_PROCESSING, Field, Json, PlanError, Retry, Rollup,
     StreamPlan, Timing, ValueError, Webhook, Window, WindowKey, parse_span, span_text, start_of,

@@ -51,7 +51,8 @@ pub fn rekeyed(plan: &StreamPlan, event: &StoredEvent) -> Option<Rekeyed> {
 /// tells the rules.
 fn new_content(plan: &StreamPlan, stored: u64, line: &[u8]) -> Option<u64> {
     let mut document = may_have_spelled_keys(plan).then(Document::exact)?;
-    let content = plan.event_id().content(document.read(line).ok()?, None, Rules::V3, &mut Vec::new());
+    let content =
+        plan.event_id().content(document.read(line).ok()?, None, Rules::V3, &mut Vec::new());
     (content != stored).then_some(content)
 }
 

@@ -99,7 +99,14 @@ fn with_input<T>(
         }
     };
     let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
-    work(&Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon, epochs })
+    work(&Input {
+        batches,
+        near,
+        role: &role,
+        horizon_ms: plan.horizon_ms(),
+        has_one_horizon,
+        epochs,
+    })
 }
 
 /// Like [`fold_views`] for a scope with partial states, before the answers are encoded.

@@ -52,7 +52,7 @@ pub use fold::{fold_slots, fold_views};
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope, StatementCounts};
 pub use lack::{Lack, Lacking};
 pub use manifest::{DISPLACED, Manifest, Refold, Resharding};
-pub use page::{with_tail, Bookmark, Page, Pinned, Readable};
+pub use page::{Bookmark, Page, Pinned, Readable};
 pub use revisions::{Label, next_view_id, row_key};
 pub use run::{Addition, Address, NewSegments, Reading, Run, Stripe};
 pub use shard::{Hosts, KeySet, KeysByView, Remaining, Sharding, join_keys};

@@ -66,7 +66,8 @@ pub(crate) struct FieldsV26 {
 impl Format {
     /// The oldest format that holds these fields.
     pub(crate) fn oldest_for(newest: FieldsV26) -> Self {
-        if !newest.lacking.is_empty() || newest.conflicts.events() > 0 || !newest.epochs.is_first() {
+        if !newest.lacking.is_empty() || newest.conflicts.events() > 0 || !newest.epochs.is_first()
+        {
             return Self::V26(newest);
         }
         let fields = newest.v25;
@@ -114,7 +115,11 @@ mod tests {
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
             let lacking = failing.iter().map(|view| (*view, [(0, Lack::unknown())].into()));
             let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
-            frame::to_postcard(&Format::oldest_for(FieldsV26 { v25, lacking: lacking.collect(), ..FieldsV26::default() }))
+            frame::to_postcard(&Format::oldest_for(FieldsV26 {
+                v25,
+                lacking: lacking.collect(),
+                ..FieldsV26::default()
+            }))
         };
         let (v23, v24) = (encode(0, &[], &[]), encode(7, &[], &[]));
         let (v25, v26) = (encode(7, &[ViewId(4)], &[]), encode(7, &[ViewId(4)], &[ViewId(4)]));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cortado_engine::view::{Having, StateColumns, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
-use cortado_protocol::view::{KeyRange, Snapshot, UnknownColumns, ViewId};
+use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
@@ -115,15 +115,6 @@ pub struct Page {
     pub rows: Bytes,
     /// The encoded [`Bookmark`] of the next page, if there is one.
     pub next: Option<Vec<u8>>,
-}
-
-/// The cut of a snapshot, and the snapshot with the fields that travel in the tail of its answer.
-#[must_use]
-pub fn with_tail(snapshot: Snapshot, tail: &[u8]) -> (Cut, Snapshot) {
-    let (cut, late, unknown, failed, conflicts, epochs): (Cut, _, _, _, _, _) =
-        frame::first_of_postcard(tail).unwrap_or_default();
-    let outbox = cut.outbox();
-    (cut, Snapshot { late, unknown, failed, conflicts, epochs, outbox, ..snapshot })
 }
 
 impl Pinned {

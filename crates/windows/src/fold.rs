@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use cortado_engine::{DeltaError, FinalError};
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::Slot;
+use cortado_protocol::epochs::Epochs;
 use cortado_stream::{Dedup, Facts, Input, Sighting, Sink, StreamPlan, Worker};
 
 use crate::request::Request;
@@ -25,7 +25,14 @@ pub fn fold_windows(
     let role = |event: &Sighting| request.role(event);
     let (batches, near) = (&wanted.batches(), &wanted.all_batches());
     worker.fold(
-        &Input { batches, near, role: &role, horizon_ms: plan.horizon_ms(), has_one_horizon: true, epochs: &Epochs::default() },
+        &Input {
+            batches,
+            near,
+            role: &role,
+            horizon_ms: plan.horizon_ms(),
+            has_one_horizon: true,
+            epochs: &Epochs::default(),
+        },
         Windows(&request),
     )
 }

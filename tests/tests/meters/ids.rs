@@ -52,7 +52,9 @@ fn the_first_event_counts_whatever_time_a_repeat_has(cluster: Cluster) {
     assert_eq!(labels.map(|label| exported.matches(&format!("\"{label}\"")).count()), [2, 2, 2]);
 
     meter.sql("INSERT INTO usage VALUES ('a', '2023-01-01', 1)").run().exits(2, &["23505"]);
-    meter.csv("INSERT INTO usage VALUES ('a', '2023-01-01', 2) ON CONFLICT (id) DO UPDATE SET n = 2");
+    meter.csv(
+        "INSERT INTO usage VALUES ('a', '2023-01-01', 2) ON CONFLICT (id) DO UPDATE SET n = 2",
+    );
     meter.csv("DELETE FROM usage WHERE id = 'b'");
     meter.post(&[event("b", "12-01", 10), event("b", "03-01", 10)]);
     check(&meter, "2", &["a,2"]);

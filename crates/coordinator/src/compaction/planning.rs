@@ -152,8 +152,10 @@ impl Planner<'_> {
             let holds_retired_events = self.manifest.is_some_and(|manifest| {
                 manifest.epochs.of((edge, end.saturating_sub(1))) < manifest.epochs.since_ms
             });
-            let resumes =
-                !all && !holds_retired_events && !source.ended && publisher.is_some_and(|own| source.is_of_file(own));
+            let resumes = !all
+                && !holds_retired_events
+                && !source.ended
+                && publisher.is_some_and(|own| source.is_of_file(own));
             Some((edge, end.saturating_sub(resumes.into())))
         };
         self.cut.edges().filter_map(end).collect()

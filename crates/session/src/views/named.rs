@@ -120,7 +120,8 @@ impl NamedStream {
     pub(crate) async fn schema(&self, cluster: &dyn Requests) -> Result<StreamSchema, Error> {
         let unreadable = |why: String| unreadable("stream", &self.name, &why);
         let (spec, rules) = requests::spec_and_rules(cluster, self.job()).await?;
-        let plan = StreamPlan::parse_under(&spec.plan_toml, rules).map_err(|error| unreadable(error.message))?;
+        let plan = StreamPlan::parse_under(&spec.plan_toml, rules)
+            .map_err(|error| unreadable(error.message))?;
         let (set, files) = match streams::schemas(cluster, self.job()).await {
             Ok((set, files)) => (Some(set), files),
             Err(Error::NotFound(_)) => (None, Vec::new()),

@@ -4,13 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::frame;
 use cortado_protocol::outbox::{OutboxRequest, Position};
-use cortado_protocol::stream::LateTimes;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_sdk::{Error, Requests};
-use cortado_stream::Cut;
 use tokio::time::Instant;
 
 use super::named::NamedStream;
@@ -100,9 +97,7 @@ async fn snapshot(
         Ok((
             ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))),
             tail,
-        )) => {
-            Ok(Some(Arc::new(cortado_views::with_tail(*snapshot, &tail).1)))
-        }
+        )) => Ok(Some(Arc::new(cortado_stream::snapshot_with_tail(*snapshot, &tail).1))),
         Ok((ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)), _))
         | Err(Error::NotFound(_) | Error::Ended(_)) => Ok(None),
         Ok(_) => Err(Error::unexpected()),

@@ -309,7 +309,12 @@ mod tests {
             add(&mut index, batch, &disk);
             index.drop_cold(now);
             assert!(finds(&mut index, sighting(first, 0)));
-            assert!(disk.used() < 30 * (size_of::<super::super::sighting::Record>() + 2) * BATCH as usize, "{batch}: {}", disk.used());
+            assert!(
+                disk.used()
+                    < 30 * (size_of::<super::super::sighting::Record>() + 2) * BATCH as usize,
+                "{batch}: {}",
+                disk.used()
+            );
         }
         assert!(!intersects(index.batches(), &batches(0, 170)));
     }

@@ -221,8 +221,10 @@ impl Sighting {
             id: IdHash { high, low },
             is_sent: !place.is_correction(),
             horizon_ms: (rest >> (POSITION_BITS + 3)).cast_signed(),
-            arrival: (rest >> (POSITION_BITS + 2) & 1 == 1)
-                .then_some(Arrival { since_ms: since.cast_signed(), stamp_ms: stamp.cast_signed() }),
+            arrival: (rest >> (POSITION_BITS + 2) & 1 == 1).then_some(Arrival {
+                since_ms: since.cast_signed(),
+                stamp_ms: stamp.cast_signed(),
+            }),
             kept: (part != 0).then(|| {
                 let standing = [Standing::Counts, Standing::Repeats, Standing::Erased]
                     [(rest >> POSITION_BITS) as usize % 4 % 3];

@@ -35,7 +35,11 @@ impl Terms {
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        if *self == Self::default() { Bytes::new() } else { frame::to_postcard_with_tail(self, &self.arrivals) }
+        if *self == Self::default() {
+            Bytes::new()
+        } else {
+            frame::to_postcard_with_tail(self, &self.arrivals)
+        }
     }
 
     pub(super) fn apply(&self, facts: &mut [Fact<'_>]) {

@@ -79,7 +79,17 @@ impl KeptEvents {
                 self.1.push(self.0.len());
             }
             let (arrival, is_outranked) = (event.terms.arrival, event.terms.is_outranked);
-            self.0.push(Event { id, at_ms, compared, place, horizon_ms, is_tombstone, arrival, is_outranked, content });
+            self.0.push(Event {
+                id,
+                at_ms,
+                compared,
+                place,
+                horizon_ms,
+                is_tombstone,
+                arrival,
+                is_outranked,
+                content,
+            });
         }
     }
 

@@ -145,7 +145,7 @@ impl Stream {
                 })
             };
             let scan = Scan {
-epochs: &Default::default(),
+                epochs: &Default::default(),
                 columns,
                 wanted,
                 horizon_ms,

@@ -124,7 +124,7 @@ fn scanned(block: &[u8]) -> String {
     let (wanted, mut rows) = (PLAN.columns().typed(), Vec::new());
     let read = |range: Range<usize>| block.get(range).map(Bytes::copy_from_slice);
     let scan = Scan {
-epochs: &Default::default(),
+        epochs: &Default::default(),
         columns: PLAN.columns(),
         wanted: &wanted,
         horizon_ms: PLAN.horizon_ms(),

@@ -76,7 +76,7 @@ fn view_gaps() -> ViewGaps {
 
 /// The entries of a job log that change a stream or a view.
 #[must_use]
-pub fn changing_entries() -> [JobEntry; 11] {
+pub fn changing_entries() -> [JobEntry; 12] {
     [
         JobEntry::Successor {
             view: ViewId(4),

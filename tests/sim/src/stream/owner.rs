@@ -200,7 +200,9 @@ impl StreamOwner {
                 let has_schemas = !self.reloads.is_empty();
                 let plan_toml = match self.has_columns() {
                     true if self.has_horizon => plans::with_columns(self.retention, has_schemas),
-                    true => plans::without_horizon(&plans::with_columns(self.retention, has_schemas)),
+                    true => {
+                        plans::without_horizon(&plans::with_columns(self.retention, has_schemas))
+                    }
                     false => plans::with_windows(self.retention, has_schemas),
                 };
                 let plan_name = "sim".to_owned();

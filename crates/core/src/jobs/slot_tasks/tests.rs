@@ -180,8 +180,15 @@ impl Bench {
     fn fold(&mut self, batch: u64, views: &[ViewId], schema_set: u32) {
         let from = |first| [(Edge::publisher("p", 0), Coverage::range(first, batch + 1))].into();
         let (cut, scope, views) = (Default::default(), Scope::New { from_ms: 0 }, views.to_vec());
-        let request =
-            FoldRequest { cut, batches: from(batch), near: from(0), epochs: Default::default(), scope, views, schema_set };
+        let request = FoldRequest {
+            cut,
+            batches: from(batch),
+            near: from(0),
+            epochs: Default::default(),
+            scope,
+            views,
+            schema_set,
+        };
         let (kind, needs) =
             wanted_of(node("c"), Work::Views, (&[], &frame::to_postcard(&request))).unwrap();
         let wanted = SlotRequest { job: JOB, slots: SlotSet::first(1), needs, kind };

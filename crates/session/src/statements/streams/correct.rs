@@ -126,7 +126,8 @@ async fn check_no_retired_twin(
     new: Events,
 ) -> Result<(), Error> {
     let retired_ms = run.txn.retired_ms(changed.stream.job());
-    let Some(retired_ms) = retired_ms.filter(|_| changed.validator.schema.plan.has_horizon()) else {
+    let Some(retired_ms) = retired_ms.filter(|_| changed.validator.schema.plan.has_horizon())
+    else {
         return Ok(());
     };
     let probes =

@@ -455,7 +455,7 @@ impl Analyst {
             (Step::Snapshot, ViewResponse::Snapshot(mut snapshot)) => {
                 let times = queries::times_of(self.query.take().ok_or("no query waits")?);
                 let cut;
-                (cut, *snapshot) = cortado_views::with_tail(*snapshot, &tail);
+                (cut, *snapshot) = cortado_stream::snapshot_with_tail(*snapshot, &tail);
                 let is_ready = |view: &Followed| {
                     snapshot
                         .views

@@ -38,7 +38,9 @@ impl Analyst {
     ) -> Result<Checked, String> {
         let end = owner.end.as_ref().ok_or("the stream has not ended")?;
         let model =
-            Model::of(&owner.published.borrow().generations, owner.has_horizon, |at, batch| owner.counts(at, batch));
+            Model::of(&owner.published.borrow().generations, owner.has_horizon, |at, batch| {
+                owner.counts(at, batch)
+            });
         let checkpoints = self
             .journal
             .checkpoints(end.retired.map_or(i64::MIN, |retired| retired.before_ms + PANE_MS));

@@ -78,7 +78,8 @@ impl Model {
         let mut fates = Vec::new();
         for copies in self.events.chunk_by(|a, b| a.id == b.id) {
             if !self.has_horizon {
-                fates.extend(by_arrival(copies.iter().filter(|event| has(cut, event)), retirements));
+                fates
+                    .extend(by_arrival(copies.iter().filter(|event| has(cut, event)), retirements));
                 continue;
             }
             for (nth, event) in copies.iter().enumerate().filter(|(_, event)| has(cut, event)) {
