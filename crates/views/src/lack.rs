@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// By the start of a pane. A pane with failed events and no entry has [`Lack::unknown`].
+/// By the start of a pane. A pane with failed events and no entry may lack any key.
 pub type Lacking = BTreeMap<i64, Lack>;
 
 /// What is known of some failed events, beside their number.

@@ -54,7 +54,8 @@ const BATCH: &str = r#"{"id":"a","ts":"2026-01-01T11:59:58Z","who":"x/y","data":
 const ID: ViewId = ViewId(1);
 const NAME: &str = "hourly";
 
-static PLAN: LazyLock<StreamPlan> = LazyLock::new(|| StreamPlan::parse(PLAN_TEXT).unwrap());
+static PLAN: LazyLock<StreamPlan> =
+    LazyLock::new(|| StreamPlan::parse_under(PLAN_TEXT, cortado_protocol::Rules::V2).unwrap());
 static VIEW: LazyLock<View> = LazyLock::new(|| View::open(&definition()).unwrap());
 /// The way of one batch through a view. Golden files hold its bytes.
 pub static SAMPLE: LazyLock<Sample> = LazyLock::new(Sample::new);

@@ -39,8 +39,8 @@ fn the_first_event_counts_whatever_time_a_repeat_has(cluster: Cluster) {
     meter.post(&[event("a", "06-01", 1), event("b", "06-01", 10), event("b", "01-01", 20)]);
     for (day, n) in [("11-01", 1), ("01-01", 1), ("02-01", 500)] {
         meter.post(&[event("a", day, n)]);
-        assert!(meter.csv("FROM usage WHERE time < '2024-06-01'").is_empty());
-        assert!(meter.csv("FROM usage WHERE time > '2024-06-02'").is_empty());
+        assert!(meter.csv("SELECT * FROM usage WHERE time < '2024-06-01'").is_empty());
+        assert!(meter.csv("SELECT * FROM usage WHERE time > '2024-06-02'").is_empty());
         check(&meter, "11", &["a,1", "b,10"]);
     }
     let counts = meter.events(&["status", "--json"]).json()["events"].take();
@@ -93,7 +93,7 @@ fn queries_warn_of_a_conflict_until_it_is_acknowledged(cluster: Cluster) {
         for query in ["FROM total", "FROM usage"] {
             assert!(warnings(query).contains("leaves out 1 event between 2024-06-03"), "{query}");
         }
-        assert!(!warnings("FROM usage WHERE time < '2024-06-03'").contains("leaves out"));
+        assert!(!warnings("SELECT * FROM usage WHERE time < '2024-06-03'").contains("leaves out"));
         meter.csv("ALTER STREAM usage ACKNOWLEDGE WARNINGS");
         assert!(!warnings("FROM total").contains("leaves out"));
     }

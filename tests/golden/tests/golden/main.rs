@@ -1,5 +1,6 @@
 //! Today's code writes the bytes that the releases wrote, and reads them back.
 
+mod arrivals;
 mod comparison;
 mod corpus;
 mod inherited;

@@ -12,7 +12,7 @@ use golden::{Format, Golden};
 
 use crate::corpus::stream_header;
 
-const PLAN_TEXT: &str = r#"name = "usage"
+pub(crate) const PLAN_TEXT: &str = r#"name = "usage"
 stream = { id = "id", time = "ts" }
 columns = [
   { name = "id", type = "text" },
