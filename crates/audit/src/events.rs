@@ -207,13 +207,15 @@ impl<'t> Adding<'t> {
         let (window, content, horizon) =
             (self.plan.span_of(at_ms, at_ms), content as i64, self.plan.horizon_ms());
         let near = window.start.saturating_sub(horizon)..=window.end.saturating_add(horizon);
-        let others = ids.find(self.db, id, near)?;
+        // Without a horizon, the labels follow from the exceptions.
+        let has_horizon = self.plan.has_horizon();
+        let others = if has_horizon { ids.find(self.db, id, near)? } else { Vec::new() };
         for other in &others {
             self.repeat.execute([other])?;
         }
         let repeated = !others.is_empty();
         let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
-        let kind = if repeated && self.plan.has_horizon() {
+        let kind = if repeated {
             self.kind(id, origin(), content)?
         } else {
             COUNTED
@@ -246,7 +248,9 @@ impl<'t> Adding<'t> {
         }
         self.insert.raw_execute()?;
         let number = self.db.last_insert_rowid();
-        ids.add(self.db, id, at_ms, number as u64)?;
+        if has_horizon {
+            ids.add(self.db, id, at_ms, number as u64)?;
+        }
         self.trace(number, json, window.start)?;
         Ok(number)
     }

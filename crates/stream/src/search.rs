@@ -7,7 +7,7 @@ use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::{Slot, SlotSet, frame};
 
 use crate::dedup::{Dedup, Sighting};
-use crate::event::{Facts, Standing};
+use crate::event::Facts;
 use crate::fold::{Input, Sink, Worker};
 use crate::plan::Columns;
 
@@ -43,7 +43,6 @@ pub fn find_ids(
             let is_deleted = |event: &Sighting| {
                 let mut corrections = all().take_while(|other| !other.is_sent);
                 event.is_tombstone()
-                    || event.standing() == Standing::Erased
                     || corrections.any(|correction| correction.overrules(event))
             };
             let mut met = all().filter(|other| meets(probe, other)).peekable();

@@ -46,7 +46,7 @@ fn the_first_event_counts_whatever_time_a_repeat_has(cluster: Cluster) {
     let counts = meter.events(&["status", "--json"]).json()["events"].take();
     assert_eq!([&counts["counted"], &counts["duplicates"], &counts["dead"]], [2, 2, 2]);
     let export = meter.cluster.path("events.ndjson");
-    meter.events(&["export", &tests::cluster::path_text(&export)]);
+    meter.events(&["audit", "--jsonl", &tests::cluster::path_text(&export)]);
     let exported = std::fs::read_to_string(export).unwrap();
     let labels = ["counted", "duplicate", "conflict"];
     assert_eq!(labels.map(|label| exported.matches(&format!("\"{label}\"")).count()), [2, 2, 2]);
@@ -64,10 +64,18 @@ fn no_retirement_changes_which_event_counts(cluster: Cluster) {
     let meter = Meter::on(cluster, &[&format!("{USAGE}, retention = '16d')"), TOTAL]);
     meter.post(&[event("a", "06-01", 1), event("b", "06-10", 10), event("gone", "06-01", 100)]);
     meter.post(&[event("a", "06-10", 1), event("b", "06-01", 10), event("c", "06-01", 7)]);
-    meter.csv("DELETE FROM usage WHERE id = 'c'");
+    meter.csv("DELETE FROM usage WHERE id = 'c'; UPDATE usage SET n = 1 WHERE id = 'a'");
     meter.post(&[event("c", "06-10", 7), event("new", "06-22", 1_000)]);
     meter.await_retirement(2);
     check(&meter, "1111", &["b,10", "new,1000"]);
+
+    // The repeat of a retired event keeps its id taken.
+    let again = "INSERT INTO usage VALUES ('a', '2024-06-20', 1)";
+    meter.sql(again).run().exits(2, &["23505"]);
+    let upsert = format!("{again} ON CONFLICT (id) DO UPDATE SET n = 1");
+    meter.sql(&upsert).run().exits(2, &["the key of a retired event"]);
+    meter.csv("DELETE FROM usage WHERE id = 'b'");
+    meter.csv("INSERT INTO usage VALUES ('b', '2024-06-11', 10) ON CONFLICT (id) DO UPDATE SET n = 0");
 
     // Events that come too late displace nothing, and block nothing.
     meter.try_post(&[event("b", "05-01", 10), event("d", "05-01", 10_000)]);

@@ -155,9 +155,12 @@ impl Sink for Packing<'_> {
     fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
         let mut judged = vec![None; std::mem::take(&mut state.events)];
         for history in dedup.histories() {
-            for seen in
-                history.all().filter(|seen| seen.subject().is_some() || seen.role == Role::Context)
-            {
+            // Only a correction changes the events before it.
+            let is_corrected = history.corrections.iter().any(|seen| seen.role == Role::Folded);
+            let events =
+                history.events.iter().skip_while(|seen| !is_corrected && seen.role == Role::Context);
+            let all = history.corrections.iter().chain(events);
+            for seen in all.filter(|seen| seen.subject().is_some() || seen.role == Role::Context) {
                 let outcome = history.judge(&seen.event).0;
                 let now = match outcome {
                     Outcome::Counted => Standing::Counts,

@@ -120,7 +120,7 @@ impl Sighting {
     }
 
     /// What its part says of it, if the events that have decided that may be gone.
-    pub(crate) fn standing(&self) -> Standing {
+    pub(super) fn standing(&self) -> Standing {
         self.arrival.and(self.kept).map_or(Standing::Counts, |(.., standing)| standing)
     }
 

@@ -13,6 +13,7 @@ use cortado_stream::time_text;
 use super::changed::{ChangedStream, into_table, new_part};
 use crate::sources::EVENTS_OF;
 use crate::streams::events::{Events, Form};
+use crate::streams::lines::Taken;
 use crate::streams::typed::Packer;
 use crate::tables::clauses_of;
 use crate::views::named::StreamSchema;
@@ -125,15 +126,14 @@ async fn check_no_retired_twin(
     changed: &ChangedStream,
     new: Events,
 ) -> Result<(), Error> {
-    let retired_ms = run.txn.retired_ms(changed.stream.job());
-    let Some(retired_ms) = retired_ms.filter(|_| changed.validator.schema.plan.has_horizon())
-    else {
-        return Ok(());
-    };
+    let Some(retired_ms) = run.txn.retired_ms(changed.stream.job()) else { return Ok(()) };
     let probes =
         blocking(move || new.probes(|target| *new.validator.horizon(target).start() < retired_ms))
             .await?;
-    let Some((at, _)) = run.txn.taken_ids(&changed.stream, &probes).await?.pop_first() else {
+    // Without a horizon, all rows are looked up, and only a kept repeat tells of a retired event.
+    let has_horizon = changed.validator.schema.plan.has_horizon();
+    let mut taken = run.txn.taken_ids(&changed.stream, &probes).await?.into_iter();
+    let Some((at, _)) = taken.find(|(_, by)| has_horizon || matches!(by, Taken::ByEvent)) else {
         return Ok(());
     };
     let time = probes.get(at).map(|probe| time_text(probe.at_ms)).unwrap_or_default();
