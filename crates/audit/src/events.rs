@@ -215,11 +215,7 @@ impl<'t> Adding<'t> {
         }
         let repeated = !others.is_empty();
         let origin = || (at_ms, Place { edge: publisher.edge(), batch, position });
-        let kind = if repeated {
-            self.kind(id, origin(), content)?
-        } else {
-            COUNTED
-        };
+        let kind = if repeated { self.kind(id, origin(), content)? } else { COUNTED };
         self.payload.clear();
         let field = self.plan.audit_payload_field().filter(|_| !self.keeps_whole_events);
         match field.map(|field| field.find(json, Rules::NEWEST)) {

@@ -42,8 +42,7 @@ pub fn find_ids(
             let all = || dedup.sightings(&probe.id).filter(is_before_end);
             let is_deleted = |event: &Sighting| {
                 let mut corrections = all().take_while(|other| !other.is_sent);
-                event.is_tombstone()
-                    || corrections.any(|correction| correction.overrules(event))
+                event.is_tombstone() || corrections.any(|correction| correction.overrules(event))
             };
             let mut met = all().filter(|other| meets(probe, other)).peekable();
             if met.peek().is_some() {

@@ -11,6 +11,7 @@ tests::share_cluster!(
     [
         a_stream_needs_a_key_and_its_numbers,
         a_long_id_and_a_clock_that_is_minutes_ahead_count,
+        a_post_is_too_late_by_a_retention_that_was_added,
         sql_reads_each_open_dead_letter_once,
         only_the_rows_that_lack_an_event_fail,
         a_join_at_the_reading_has_new_customers_and_is_a_look_up
@@ -59,6 +60,17 @@ fn a_long_id_and_a_clock_that_is_minutes_ahead_count(cluster: Cluster) {
         [200, 422, 200, 422]
     );
     assert_eq!(meter.csv("SELECT sum(length(id)) FROM usage"), ["2049"]);
+}
+
+fn a_post_is_too_late_by_a_retention_that_was_added(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[USAGE, "ALTER STREAM usage SET (retention = '2d')"]);
+    for day in [5, 10, 15, 20] {
+        meter.post(&[event(&format!("old {day}"), day - 1, "acme", 1)]);
+        meter.post(&[event(&format!("new {day}"), day + 3, "acme", 1)]);
+        meter.await_retirement(1);
+        let late = meter.try_post(&[event(&format!("late {day}"), day - 1, "acme", 1)]);
+        assert_eq!((late.status, &late.receipt()["too_late"]), (422, &json!(1)));
+    }
 }
 
 fn sql_reads_each_open_dead_letter_once(cluster: Cluster) {

@@ -75,7 +75,9 @@ fn no_retirement_changes_which_event_counts(cluster: Cluster) {
     let upsert = format!("{again} ON CONFLICT (id) DO UPDATE SET n = 1");
     meter.sql(&upsert).run().exits(2, &["the key of a retired event"]);
     meter.csv("DELETE FROM usage WHERE id = 'b'");
-    meter.csv("INSERT INTO usage VALUES ('b', '2024-06-11', 10) ON CONFLICT (id) DO UPDATE SET n = 0");
+    meter.csv(
+        "INSERT INTO usage VALUES ('b', '2024-06-11', 10) ON CONFLICT (id) DO UPDATE SET n = 0",
+    );
 
     // Events that come too late displace nothing, and block nothing.
     meter.try_post(&[event("b", "05-01", 10), event("d", "05-01", 10_000)]);

@@ -99,6 +99,8 @@ pub struct Live<P> {
     port: P,
     plan: StreamPlan,
     options: LiveOptions,
+    /// The plan with what `ALTER STREAM` has changed, as of the newest schema set that it knows.
+    altered: StreamPlan,
     open: Option<Generation>,
     watermark: Watermark,
     /// Windows that end by this time are retired.
@@ -113,6 +115,7 @@ impl<P: Port> Live<P> {
     pub fn new(port: P, plan: StreamPlan, options: LiveOptions) -> Self {
         Self {
             watermark: Watermark::new(plan.clone(), options.disorder_ms),
+            altered: plan.clone(),
             port,
             plan,
             options,
@@ -158,6 +161,7 @@ impl<P: Port> Live<P> {
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
         self.learn(&status);
+        self.learn_options(&schemas);
         Ok(Generation { publisher, next: 0, set, schemas })
     }
 
@@ -212,7 +216,8 @@ impl<P: Port> Live<P> {
                 if let (set, Ok(schemas), Some(open)) =
                     (newer.set, newer.compile(&self.plan).await, &mut self.open)
                 {
-                    (open.set, open.schemas) = (set, schemas);
+                    (open.set, open.schemas) = (set, Arc::clone(&schemas));
+                    self.learn_options(&schemas);
                 }
                 Ok(())
             }
@@ -236,9 +241,16 @@ impl<P: Port> Live<P> {
         self.retired_ms = self.retired_ms.max(status.retired.map(|retired| retired.before_ms));
     }
 
-    /// Whether the plan's retention allows that the window of an event was retired since the last look.
+    fn learn_options(&mut self, schemas: &SchemaSet) {
+        // The coordinator has checked that they fit together.
+        if let Ok(altered) = self.plan.with_options(schemas.columns(&self.plan)) {
+            self.altered = altered;
+        }
+    }
+
+    /// Whether the retention allows that the window of an event was retired since the last look.
     fn may_be_too_late(&self, events: &Events) -> bool {
-        let (plan, now_ms) = (&self.plan, now_ms());
+        let (plan, now_ms) = (&self.altered, now_ms());
         let Some(limit_ms) = plan.retires_before(now_ms.saturating_add(plan.future_ms())) else {
             return false;
         };

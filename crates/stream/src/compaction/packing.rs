@@ -157,8 +157,10 @@ impl Sink for Packing<'_> {
         for history in dedup.histories() {
             // Only a correction changes the events before it.
             let is_corrected = history.corrections.iter().any(|seen| seen.role == Role::Folded);
-            let events =
-                history.events.iter().skip_while(|seen| !is_corrected && seen.role == Role::Context);
+            let events = history
+                .events
+                .iter()
+                .skip_while(|seen| !is_corrected && seen.role == Role::Context);
             let all = history.corrections.iter().chain(events);
             for seen in all.filter(|seen| seen.subject().is_some() || seen.role == Role::Context) {
                 let outcome = history.judge(&seen.event).0;

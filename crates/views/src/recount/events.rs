@@ -122,7 +122,8 @@ impl KeptEvents {
 impl Deduplicated {
     /// Whether an event counts in a cut. If only its part speaks against it, the reason is retired, and was in each cut.
     pub(super) fn counts(&self, number: usize, cut: &Cut) -> bool {
-        let has_retired_rival = self.events[number].is_outranked && self.rivals(number).next().is_none();
+        let has_retired_rival =
+            self.events[number].is_outranked && self.rivals(number).next().is_none();
         self.is_first(number, cut) && !has_retired_rival
     }
 
