@@ -36,7 +36,7 @@ impl StreamClients {
         let mut owner =
             StreamOwner::new(job, 8, scenario.retention).reloading(scenario.schemas.clone());
         // Despite a limit of bytes, such a stream keeps the events of a day.
-        owner.has_horizon = scenario.retention == Retention::Bytes || seed % 3 == 0;
+        owner.has_horizon = scenario.retention == Retention::Bytes || seed.is_multiple_of(3);
         owner.progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
         if let Some(progress) = &owner.progress {
             all.push((
