@@ -40,6 +40,8 @@ const SCAN: &str = "SELECT max(subject), sum(tokens) FROM hourly";
 const CUSTOMERS: usize = 2_000;
 /// The batches of the bulk publish, and the events of each.
 const BULK: (usize, usize) = (8, 4_000);
+/// 2023-11-14T22:00:00Z: after all events, and before the simulation begins.
+const AFTER_EVENTS_MS: i64 = 1_699_999_200_000;
 const POSTS: usize = 40;
 const INSERTS: usize = 8;
 /// In this time the nodes finish what a request has left them.
@@ -294,9 +296,11 @@ impl Client {
         self.send_each(numbers.map(|number| (number, minute))).await
     }
 
+    /// A batch with an earlier minute than the usual one is stamped before all others, so its events displace theirs.
     async fn send_each(&mut self, all: impl Iterator<Item = (usize, u8)>) -> Result<Place, Error> {
-        let mut events = Events::default();
+        let (mut events, mut first_minute) = (Events::default(), u8::MAX);
         for (number, minute) in all {
+            first_minute = first_minute.min(minute);
             let (id, hour, customer) = (
                 content_hash(&number.to_le_bytes()),
                 20 + number / CUSTOMERS % 2,
@@ -308,7 +312,9 @@ impl Client {
             );
             events.push(Line::new(&self.plan, Rules::NEWEST, line.as_bytes()));
         }
-        Ok(self.publisher.send(&events).await?.place)
+        let stamp_ms =
+            (first_minute < 30).then_some(AFTER_EVENTS_MS - elapsed().as_millis() as i64);
+        Ok(self.publisher.send_dated(&events, stamp_ms).await?.place)
     }
 
     /// Makes some requests one after the other, once the nodes are at rest.
