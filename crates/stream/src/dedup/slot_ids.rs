@@ -11,6 +11,7 @@ use cortado_protocol::{Slot, SlotSet};
 
 use super::index::IdIndex;
 use crate::batch_set::{extend, minus};
+use crate::plan::NO_HORIZON_MS;
 
 /// The shortest and the longest time for which ids stay that no fold needs.
 const COLD_AFTER: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
@@ -53,9 +54,11 @@ impl SlotIds {
         self.0.values_mut().for_each(|index| index.live = Some(Arc::clone(&live)));
     }
 
-    /// Drops the ids that no fold has needed for a quarter of the horizon: a late event may need them again.
+    /// Drops the ids that no fold has needed for a quarter of the horizon: a late event may need them again. Without
+    /// a horizon, each fold needs all that are kept.
     pub(crate) fn drop_cold(&mut self, now: Duration, horizon_ms: i64) {
         let (least, most) = COLD_AFTER;
+        let horizon_ms = if horizon_ms == NO_HORIZON_MS { 0 } else { horizon_ms };
         let after = Duration::from_millis(horizon_ms.unsigned_abs() / 4).clamp(least, most);
         self.0.retain(|_, index| index.used() >= now.saturating_sub(most));
         self.0.values_mut().for_each(|index| index.drop_cold(index.used().saturating_sub(after)));
