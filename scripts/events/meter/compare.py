@@ -21,12 +21,12 @@ def billable(lines: Iterable[bytes]) -> Iterator[Record]:
 
 
 def monthly_sums(events: Iterable[Record]) -> dict[tuple[str, str], dict[str, Decimal]]:
-    """The earliest event of each id counts. In generate.py, the events of one id are all within the horizon."""
-    earliest: dict[tuple[str, str], Record] = {}
-    for event in sorted(events, key=lambda event: event["time"]):
-        earliest.setdefault((event["source"], event["id"]), event)
+    """The first event of each id counts. send.py posts them in the order of the file."""
+    first: dict[tuple[str, str], Record] = {}
+    for event in events:
+        first.setdefault((event["source"], event["id"]), event)
     months: dict[tuple[str, str], dict[str, Decimal]] = {}
-    for event in earliest.values():
+    for event in first.values():
         sums = months.setdefault((event["time"][:7], event["subject"]), defaultdict(Decimal))
         tokens = Decimal(event["data"]["tokens"])
         sums["calls"] += 1

@@ -45,7 +45,7 @@ def deliveries(rng: random.Random, time: datetime) -> Iterator[Delivery]:
         yield Delivery(time, "invalid", event | {"data": data | {"tokens": "many"}})
     if rng.random() < 0.002:
         earlier = (time - timedelta(hours=rng.uniform(1, 12))).isoformat(timespec="milliseconds")
-        yield Delivery(later, "that displace an event", event | {"time": earlier, "data": data | {"tokens": 1}})
+        yield Delivery(later, "that reuse an id", event | {"time": earlier, "data": data | {"tokens": 1}})
 
 
 def main() -> None:

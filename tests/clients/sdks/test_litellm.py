@@ -32,8 +32,8 @@ def test_events_arrive_and_a_retry_counts_once(stream_of, monkeypatch):
     logger.log_success_event(CALL, second, None, None)
     expected = sorted(f"{call.id},acme,{call.usage.total_tokens}" for call in [first, second])
     assert stream.select("id, subject, tokens") == expected
-    # The callback stamps each attempt with its own time, so the second one is a conflict.
-    assert stream.end() == (2, 0, 1)
+    # The callback stamps each attempt with its own time, and the second one is a duplicate all the same.
+    assert stream.end() == (2, 1, 0)
 
 
 def test_an_invalid_event_raises_and_is_a_dead_letter(stream_of, monkeypatch):

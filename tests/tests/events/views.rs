@@ -70,7 +70,8 @@ fn checked(cluster: &Cluster, arguments: &[&str]) -> Value {
 
 #[test]
 fn rows_of_views_are_checked_and_traced_after_a_displacement_and_a_killed_coordinator() {
-    let cluster = metered(Cluster::up(3), "");
+    // With a horizon, the event with the earliest time counts.
+    let cluster = metered(Cluster::up(3), ", horizon = '24h'");
     assert_eq!(cluster.publish_lines("first", &first_events())["dead"], 1);
     let [kept, displaced] = ["a/b", "c"].map(|who| await_row(&cluster, |row| row["who"] == who));
     let trace = |key: &str| cluster.cortado(&["events", "trace", key]).run();
