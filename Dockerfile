@@ -7,7 +7,7 @@
 # If the base image can't be downloaded, scripts/image.sh makes the same image with the local
 # toolchain.
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 WORKDIR /src
 COPY . .
 # With --target, only the programs are linked statically; build scripts and macros can't be.

@@ -153,7 +153,7 @@ fi
 # nextest runs four clusters at a time, and cargo only one.
 if [[ -z $quick$extras ]] && ! cargo nextest --version >/dev/null 2>&1; then
     echo "installing nextest in $tools"
-    cargo install -q --locked --debug --root "$tools" --target-dir "$scratch/nextest" cargo-nextest@0.9.143 ||
+    cargo install -q --locked --debug --root "$tools" --target-dir "$scratch/nextest" cargo-nextest@0.9.155 ||
         echo "nextest can't be installed, so the tests take longer"
 fi
 

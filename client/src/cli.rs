@@ -57,7 +57,6 @@ use crate::{Cluster, Error, Target};
 const USAGE: u8 = 2;
 
 /// Runs the command line of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     let matches = help::in_groups(Arguments::command()).try_get_matches();
     let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {

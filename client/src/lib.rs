@@ -34,6 +34,8 @@ mod upload;
 pub mod verify;
 mod views;
 
+use cortado_features as _;
+
 pub use cortado_dataset as dataset;
 
 pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};

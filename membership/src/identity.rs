@@ -152,7 +152,7 @@ mod tests {
             http_addr: None,
             ..identity(next_generation(None, 1_795_000_000_000))
         };
-        let bytes = postcard::to_stdvec(&me).unwrap();
+        let bytes = postcard::to_vec(&me).unwrap();
         assert!(bytes.len() <= 32, "{}", bytes.len());
         assert_eq!(postcard::from_bytes::<Identity>(&bytes).unwrap(), me);
     }

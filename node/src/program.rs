@@ -27,7 +27,6 @@ const END_LIMIT: Duration = Duration::from_secs(1);
 const STACK_BYTES: usize = 8 << 20;
 
 /// Runs the program with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     let flags = Flags::parse();
     if flags.version {

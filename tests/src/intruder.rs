@@ -30,7 +30,7 @@ impl Intruder {
     /// If there is no socket, or the certificate does not match its key.
     #[must_use]
     pub fn new(alpn: &[u8], shown: Option<&Issued>) -> Self {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(cortado_transport::crypto_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("the provider has TLS 1.3")

@@ -21,3 +21,6 @@ pub mod mock;
 pub mod outage;
 pub mod packages;
 pub mod storm;
+
+// Only the tests use these. The manifest says why they are no dev-dependencies.
+use {sqllogictest as _, syn as _};

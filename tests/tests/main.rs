@@ -1,8 +1,6 @@
 //! Tests with real processes, containers and a browser: one program, since linking is what their build
 //! spends its time on. `cargo nextest run -p tests gray::` runs one file.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod cases;
 mod catalog;
 mod chaos;

@@ -132,7 +132,7 @@ fn only_servers_of_the_known_authority_get_rows(
         let issued = authority.issue_node("hook".parse().unwrap(), &[], &addresses).unwrap();
         let chain = CertificateDer::from_pem_slice(issued.certificate_pem.as_bytes()).unwrap();
         let key = PrivateKeyDer::from_pem_slice(issued.key_pem.as_bytes()).unwrap();
-        let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+        let provider = std::sync::Arc::new(cortado_transport::crypto_provider());
         let config = rustls::ServerConfig::builder_with_provider(provider);
         let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         Webhook::over_tls(config.with_single_cert(vec![chain], key).unwrap())

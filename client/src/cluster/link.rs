@@ -41,8 +41,8 @@ pub(super) async fn carry(
             let before = owed.load(Ordering::Relaxed);
             match tokio::time::timeout(REPLY_TIMEOUT, reader.message::<BatchReply>()).await {
                 Ok(Ok(Some((reply, _)))) => {
-                    let _ = owed
-                        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
+                    let _ =
+                        owed.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
                     replies.send(reply).await;
                 }
                 Ok(Ok(None)) => return Err(NoAnswer::new("the node closed the upload")),

@@ -5,7 +5,7 @@ use cortado_protocol::stream::{Place, Publisher, StoredEvent};
 use cortado_protocol::{Edge, Rules};
 use cortado_stream::{Counting, Cut, NotValid, StreamPlan, metric_ids, time_text};
 use hashbrown::hash_map::{Entry, HashMap};
-use rusqlite::types::{ToSqlOutput, Value as Sql, ValueRef};
+use rusqlite::types::{Value as Sql, ValueRef};
 use rusqlite::{Connection, OptionalExtension, Statement, params};
 use serde_json::Value;
 
@@ -161,7 +161,7 @@ impl<'t> Adding<'t> {
     }
 
     /// Whether a repeated event counts, and how that changes other events with its id. The first one counts, by
-    /// time and place, and those that follow closely do not (see [`cortado_windows::fold_windows`]).
+    /// time and place, and those that follow closely do not (see `cortado_windows::fold_windows`).
     fn kind(&mut self, id: &str, origin: Origin, content: i64) -> rusqlite::Result<&'static str> {
         let (at_ms, horizon) = (origin.0, self.plan.horizon_ms());
         let window = self.plan.span_of(at_ms, at_ms);
@@ -232,8 +232,7 @@ impl<'t> Adding<'t> {
                 }
             }
         }
-        let (time, payload) =
-            (time_text(at_ms), ToSqlOutput::Borrowed(ValueRef::Text(&self.payload)));
+        let (time, payload) = (time_text(at_ms), ValueRef::Text(&self.payload));
         let (name, generation, start) = (&publisher.name, publisher.generation, window.start);
         let own = params![
             id, time, payload, name, batch, position, generation, kind, start, at_ms, content,

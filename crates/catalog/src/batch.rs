@@ -1,7 +1,5 @@
 //! How many changes travel in one message.
 
-use postcard::ser_flavors::Size;
-
 use crate::change::Change;
 
 /// Most bytes of the changes in a message. A larger change travels alone.
@@ -9,7 +7,7 @@ const BYTES: usize = 1 << 20;
 
 /// The length of a change in messages and files.
 pub(crate) fn encoded_len(change: &Change) -> usize {
-    postcard::serialize_with_flavor(change, Size::default()).expect("changes serialize")
+    postcard::serialized_size(change).expect("changes serialize")
 }
 
 /// The bytes that were offered to a message.

@@ -463,7 +463,7 @@ fn open_stream(facts: &Facts, job: JobId) -> Option<(&JobLog, &Arc<StreamPlan>, 
     let plan = log.plan.as_ref()?;
     let slots = SlotSet::first(usize::from(plan.spec.slots));
     let open = facts.is_coordinator(job) && log.ended().is_none();
-    Some((log, plan.stream.as_ref()?, slots)).filter(|_| open)
+    open.then_some((log, plan.stream.as_ref()?, slots))
 }
 
 fn is_manifest(key: EntryKey) -> bool {

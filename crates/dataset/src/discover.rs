@@ -124,18 +124,17 @@ fn complete(
         let why = if warnings.is_empty() { "the files are empty" } else { &warnings };
         return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
     }
-    let remarks;
-    match guess::types(&mut table, &contents, &given, &mut found) {
+    let remarks = match guess::types(&mut table, &contents, &given, &mut found) {
         Ok(Guess { columns, codes, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
             let currencies =
                 contents.columns.all().iter().filter(|column| lookalikes::has_currencies(column));
             let currencies = currencies.map(|column| column.name.clone()).collect();
             described.columns = columns;
-            remarks = FileRemarks { codes, currencies, structs: contents.structs };
+            FileRemarks { codes, currencies, structs: contents.structs }
         }
         Err(error) if contents.is_whole => return Err(error),
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
-    }
+    };
     described.rows = contents.rows;
     if !contents.is_whole && survey.rules >= Rules::V3 {
         found.keys.push((FileTable::SAMPLED, true.into()));

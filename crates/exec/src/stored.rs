@@ -113,7 +113,7 @@ pub(crate) fn pack_within(
         }
         let range = match dictionary {
             Some(texts) => Some((1, texts as i64)),
-            None if ty.is_bytes() => Some(MANY_TEXTS).filter(|_| rows > 0),
+            None if ty.is_bytes() => (rows > 0).then_some(MANY_TEXTS),
             None => range_of(&vector, rows),
         };
         content.columns.push(Described {

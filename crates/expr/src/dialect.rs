@@ -202,7 +202,8 @@ impl Dialect for Metered {
 
     as_generic! {
         allow_extract_custom allow_extract_single_quotes support_map_literal_syntax
-        supports_aliased_function_args supports_array_join_syntax
+        supports_add_column_if_not_exists supports_aliased_function_args
+        supports_alter_column_position supports_array_join_syntax
         supports_array_typedef_with_brackets supports_asc_desc_in_column_definition
         supports_bitwise_shift_operators supports_comma_separated_set_assignments
         supports_comma_separated_trim supports_comment_on supports_comment_optimizer_hint
@@ -215,8 +216,8 @@ impl Dialect for Metered {
         supports_group_by_with_modifier supports_install supports_interpolate
         supports_interval_options supports_key_column_option
         supports_left_associative_joins_without_parens supports_limit_by supports_limit_comma
-        supports_load_extension supports_match_against supports_match_recognize
-        supports_named_fn_args_with_assignment_operator
+        supports_load_extension supports_map_typedef_with_parentheses supports_match_against
+        supports_match_recognize supports_named_fn_args_with_assignment_operator
         supports_nested_comments supports_optimize_table supports_parens_around_table_factor
         supports_parenthesized_set_variables supports_partition_by_after_order_by
         supports_pipe_operator supports_prewhere supports_projection_trailing_commas
@@ -224,8 +225,9 @@ impl Dialect for Metered {
         supports_select_item_multi_column_alias supports_select_wildcard_except
         supports_select_wildcard_exclude supports_select_wildcard_ilike
         supports_select_wildcard_rename supports_select_wildcard_replace supports_set_names
-        supports_settings supports_start_transaction_modifier supports_string_escape_constant
-        supports_struct_literal supports_try_convert supports_unicode_string_literal
+        supports_settings supports_singular_value_keyword supports_start_transaction_modifier
+        supports_string_escape_constant supports_struct_literal supports_table_partitions
+        supports_tilde_like_match_operator supports_try_convert supports_unicode_string_literal
         supports_update_order_by supports_user_host_grantee supports_values_as_table_factor
         supports_window_clause_named_window_reference supports_window_function_null_treatment_arg
         supports_with_fill supports_xml_expressions

@@ -67,7 +67,7 @@ fn read(chain: &Path, key: &Path) -> Result<(Arc<ServerConfig>, Tls), Certificat
         .map_err(|error| CertificateError::Key(key.to_owned(), error))?;
     let own = certificates.first().cloned();
     let own = own.ok_or_else(|| CertificateError::Missing(chain.to_owned()))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(cortado_transport::crypto_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .and_then(|config| config.with_no_client_auth().with_single_cert(certificates, secret))

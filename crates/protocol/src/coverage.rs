@@ -250,7 +250,7 @@ mod tests {
                 prop_assert_eq!(coverage.contains(number), set.contains(&number));
                 prop_assert_eq!(coverage.is_complete(number), (0..number).all(|n| set.contains(&n)));
             }
-            let bytes = postcard::to_stdvec(&coverage).unwrap();
+            let bytes = postcard::to_vec(&coverage).unwrap();
             prop_assert_eq!(postcard::from_bytes::<Coverage>(&bytes).unwrap(), coverage);
         }
     }
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn other_forms_are_refused_on_the_wire() {
         for bad in [vec![(1u64, 1u64)], vec![(0, 2), (2, 3)], vec![(4, 5), (0, 1)]] {
-            let bytes = postcard::to_stdvec(&bad).unwrap();
+            let bytes = postcard::to_vec(&bad).unwrap();
             assert!(postcard::from_bytes::<Coverage>(&bytes).is_err());
         }
     }

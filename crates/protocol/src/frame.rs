@@ -12,6 +12,7 @@
 use std::pin::Pin;
 
 use bytes::Bytes;
+use postcard::{DecodeError, DeserializerError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -70,7 +71,7 @@ pub fn encode_head<T: Serialize>(head: &T, tail_len: usize) -> Bytes {
 fn start<T: Serialize>(head: &T, tail_len: usize, room: usize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(128 + room);
     bytes.resize(8, 0);
-    let mut bytes = postcard::to_extend(head, bytes).expect("messages serialize to memory");
+    postcard::to_extend(head, &mut bytes).expect("messages serialize to memory");
     let head_len = bytes.len() - 8;
     let frame_len = (bytes.len() - PREFIX_BYTES + tail_len) as u32;
     bytes[..4].copy_from_slice(&frame_len.to_le_bytes());
@@ -123,7 +124,7 @@ pub fn fits(frame: &[u8], limit: usize) -> bool {
 
 /// Encodes a value as postcard, for example for the tail of a message.
 pub fn to_postcard<T: Serialize>(value: &T) -> Bytes {
-    postcard::to_stdvec(value).expect("messages serialize to memory").into()
+    postcard::to_vec(value).expect("messages serialize to memory").into()
 }
 
 /// Decodes a postcard value and refuses trailing bytes.
@@ -131,13 +132,12 @@ pub fn to_postcard<T: Serialize>(value: &T) -> Bytes {
 /// # Errors
 /// If the bytes are not exactly one `T`.
 pub fn from_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) => Err(FrameError::Malformed("trailing bytes")),
-        Err(postcard::Error::DeserializeUnexpectedEnd) => Err(FrameError::Truncated),
-        Err(postcard::Error::SerdeDeCustom) => Err(FrameError::Unknown),
-        Err(_) => Err(FrameError::Malformed("not a value of the expected type")),
-    }
+    postcard::from_bytes_exact(bytes).map_err(|error| match error {
+        DeserializerError::TrailingBytes => FrameError::Malformed("trailing bytes"),
+        DeserializerError::Decode(DecodeError::Pop(_)) => FrameError::Truncated,
+        DeserializerError::Custom(_) => FrameError::Unknown,
+        _ => FrameError::Malformed("not a value of the expected type"),
+    })
 }
 
 /// Decodes a postcard value at the beginning of the bytes.

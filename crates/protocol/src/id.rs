@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn a_node_name_costs_its_length_on_the_wire() {
         let node: NodeId = "node-1".parse().unwrap();
-        let bytes = postcard::to_stdvec(&node).unwrap();
+        let bytes = postcard::to_vec(&node).unwrap();
         assert_eq!(bytes.len(), 7);
         assert_eq!(postcard::from_bytes::<NodeId>(&bytes).unwrap(), node);
         assert!(postcard::from_bytes::<NodeId>(&[2, b'A', b'B']).is_err());

@@ -650,10 +650,10 @@ mod tests {
         let (waits_for, manifest) = (Some("a disk"), None::<Manifest>);
         let fields =
             (job, "me", "plan", JobState::Done, coordinator, tables, stages, waits_for, manifest);
-        let bytes = postcard::to_stdvec(&fields).unwrap();
+        let bytes = postcard::to_vec(&fields).unwrap();
         let status: JobStatus = postcard::from_bytes(&bytes).unwrap();
         assert_eq!((status.coordinator, status.home), (coordinator, coordinator));
-        assert_eq!(postcard::to_stdvec(&status).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&status).unwrap(), bytes);
     }
 
     #[test]
@@ -664,13 +664,13 @@ mod tests {
             FileSpec { name: format!("{n:05}.csv"), bytes: n as u64, header }
         };
         let table = TableFiles { name: "t".into(), files: (0..20_000).map(file).collect() };
-        let bytes = postcard::to_stdvec(&table).unwrap();
+        let bytes = postcard::to_vec(&table).unwrap();
         assert!(bytes.len() < 500_000, "{}", bytes.len());
         let read: TableFiles = postcard::from_bytes(&bytes).unwrap();
         assert_eq!(read, table);
         assert!(Arc::ptr_eq(&read.files[0].header, &read.files[9].header));
         let none: (Vec<Vec<String>>, _) = (Vec::new(), [("x", 1u64, 0u32)]);
-        let bytes = postcard::to_stdvec(&("t", none)).unwrap();
+        let bytes = postcard::to_vec(&("t", none)).unwrap();
         assert!(postcard::from_bytes::<TableFiles>(&bytes).is_err());
     }
 }

@@ -772,7 +772,7 @@ mod tests {
                 heard[part.edge.as_table().unwrap()].union(&part.coverage);
             }
             let offer = PeerMessage::Offer { job: JobId(u128::MAX), round: u64::MAX, held };
-            let bytes = postcard::to_stdvec(&LinkFrame::Message { seq: u64::MAX, message: offer });
+            let bytes = postcard::to_vec(&LinkFrame::Message { seq: u64::MAX, message: offer });
             assert!(bytes.unwrap().len() < HEAD_BYTES);
         }
         assert!(heard.iter().all(|heard| *heard == coverage));
@@ -780,6 +780,6 @@ mod tests {
         let many = (0..PAGE_INTERVALS).map(|_| part(63, &gaps(1))).collect();
         let pages = super::pages(many);
         assert_eq!(pages.len(), 1);
-        assert!(postcard::to_stdvec(&pages[0]).unwrap().len() < HEAD_BYTES);
+        assert!(postcard::to_vec(&pages[0]).unwrap().len() < HEAD_BYTES);
     }
 }

@@ -27,12 +27,11 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) type Connector = HttpsConnector<Route>;
 
 pub(crate) fn connector(settings: &Settings) -> Result<Connector, Error> {
-    let tls =
-        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|error| Error::Refused(error.to_string()))?
-            .with_root_certificates(authorities(settings.authorities.as_deref())?)
-            .with_no_client_auth();
+    let tls = ClientConfig::builder_with_provider(Arc::new(cortado_transport::crypto_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| Error::Refused(error.to_string()))?
+        .with_root_certificates(authorities(settings.authorities.as_deref())?)
+        .with_no_client_auth();
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);

@@ -127,7 +127,7 @@ impl Variables<'_> {
         let Some((name, proxy)) = self.first(&names) else { return Ok(None) };
         let (_, exempt) = self.first(&["no_proxy", "NO_PROXY"]).unwrap_or_default();
         let through = |proxy: &str| {
-            Matcher::builder().all(proxy).no(&*exempt.to_string_lossy()).build().intercept(to)
+            Matcher::builder().all(proxy).no(&*exempt.to_string_lossy()).build_lossy().intercept(to)
         };
         // The matcher takes a proxy that it can't read for none, so a readable one tells whether the host is exempt.
         if through("http://proxy").is_none() {

@@ -65,8 +65,7 @@ impl Cell {
     }
 
     pub(crate) fn put(self, cells: &mut Vec<u8>) {
-        *cells =
-            postcard::to_extend(&self, std::mem::take(cells)).expect("a vector takes all bytes");
+        postcard::to_extend(&self, cells).expect("a vector takes all bytes");
     }
 }
 

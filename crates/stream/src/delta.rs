@@ -212,7 +212,7 @@ pub fn events_of_part(block: &[u8]) -> Result<BTreeMap<Edge, Vec<StoredEvent>>, 
         let Kept { id, place, standing } = fact.kept.ok_or(BAD_FACTS)?;
         let mut event = StoredEvent { position: place.position, ..stored(place.batch, fact, line) };
         event.terms.id_hash = Some(id);
-        event.terms.spelling = Some(fact.spelling.id).filter(|_| fact.spelling != Spelling::ANY);
+        event.terms.spelling = (fact.spelling != Spelling::ANY).then_some(fact.spelling.id);
         event.terms.is_outranked = fact.arrival.is_some() && standing != Standing::Counts;
         if standing == Standing::Erased {
             event.id.clear();

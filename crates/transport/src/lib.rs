@@ -33,4 +33,4 @@ pub use profile::{Profile, ProfileError, is_address};
 pub use refusal::{ConnectError, Refusal, RefusalLog, Side};
 pub use register::{Register, fingerprint};
 pub use settings::{DATAGRAM_BUFFER_BYTES, Kind};
-pub use tls::{ClientTls, NodeTls, TlsError, first_expiry};
+pub use tls::{ClientTls, NodeTls, TlsError, crypto_provider, first_expiry};

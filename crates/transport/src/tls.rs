@@ -406,7 +406,7 @@ impl Own {
             .expand(&[b"v1"], ring::hkdf::HKDF_SHA256)
             .and_then(|okm| okm.fill(&mut reset_secret))
             .map_err(|_| TlsError::Roots("key derivation failed".into()))?;
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = crypto_provider();
         // Of the TLS 1.3 cipher suites, the mandatory one (RFC 8446 §9.1) costs the least per byte.
         let mandatory = CipherSuite::TLS13_AES_128_GCM_SHA256;
         provider.cipher_suites.sort_by_key(|suite| suite.suite() != mandatory);
@@ -450,6 +450,16 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
         .collect::<Result<Vec<_>, _>>()
         .map_err(|e| error(e.to_string()))?;
     if chain.is_empty() { Err(error("there is no certificate in it".into())) } else { Ok(chain) }
+}
+
+/// The cryptography of every TLS connection.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange; see docs/internals/dependencies.md"
+)]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 /// The earliest end of the certificates in a PEM text, in seconds since the Unix epoch; `None` if

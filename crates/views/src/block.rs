@@ -62,8 +62,8 @@ impl BlockWriter {
     pub(crate) fn push(&mut self, record: &Record<'_>) -> Result<(), TreeError> {
         let (key, window) = record.key.split_last_chunk().ok_or(TreeError::Malformed)?;
         let shared = key.iter().zip(&self.last_key).take_while(|(a, b)| a == b).count();
-        postcard::to_io(&(shared, AtOnce(&key[shared..])), &mut self.keys)?;
-        postcard::to_io(&AtOnce(record.state), &mut self.states)?;
+        postcard::to_extend(&(shared, AtOnce(&key[shared..])), &mut self.keys)?;
+        postcard::to_extend(&AtOnce(record.state), &mut self.states)?;
         key.clone_into(&mut self.last_key);
         let time = [i64::from_be_bytes(*window), record.pane, record.stamp.cast_signed()];
         let next = self.times.len();
@@ -83,7 +83,7 @@ impl BlockWriter {
         }
         let mut numbers = Vec::with_capacity(2 * self.of_record.len());
         for number in self.of_record.drain(..) {
-            postcard::to_io(&ranks[number], &mut numbers)?;
+            postcard::to_extend(&ranks[number], &mut numbers)?;
         }
         let [keys, numbers, states] = [&self.keys, &numbers, &self.states].map(|all| AtOnce(all));
         let block = Compressed::of(&(differences, keys, numbers, states));

@@ -23,8 +23,14 @@ impl From<FrameError> for TreeError {
     }
 }
 
-impl From<postcard::Error> for TreeError {
-    fn from(_: postcard::Error) -> Self {
+impl<P, F> From<postcard::DeserializerError<P, F>> for TreeError {
+    fn from(_: postcard::DeserializerError<P, F>) -> Self {
+        Self::Malformed
+    }
+}
+
+impl<P, F> From<postcard::SerializerError<P, F>> for TreeError {
+    fn from(_: postcard::SerializerError<P, F>) -> Self {
         Self::Malformed
     }
 }

@@ -57,7 +57,7 @@ impl Packet {
     }
 
     /// The datagram's bytes.
-    pub(super) fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
+    pub(super) fn encode(&self) -> Result<Vec<u8>, <PostcardCodec as Codec<Identity>>::Error> {
         let mut bytes = Vec::with_capacity(GOSSIP_BYTES);
         PostcardCodec.encode_header(&self.header, &mut bytes)?;
         if self.header.message != Message::Announce {

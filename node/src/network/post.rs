@@ -160,7 +160,7 @@ impl Post {
 impl Connections {
     fn new(roots: Arc<RootCertStore>, gate: Gate) -> anyhow::Result<Self> {
         let trusts = !roots.is_empty();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(cortado_transport::crypto_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)

@@ -130,5 +130,5 @@ impl Golden {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("samples serialize to memory")
+    postcard::to_vec(value).expect("samples serialize to memory")
 }

@@ -1,16 +1,20 @@
 //! A postcard decoder that reports the variants and fields that it passes.
 //!
 //! serde hands a decoder the names of all variants of an enum and of all fields of a struct, so
-//! no list of them is kept by hand. The format: <https://postcard.jamesmunns.com/wire-format>.
+//! no list of them is kept by hand. The format: <https://postcard.rs/wire/1.1/>.
 
-use postcard::Error;
+use std::convert::Infallible;
+
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::de::{
-    DeserializeOwned, DeserializeSeed, EnumAccess, IntoDeserializer, MapAccess, SeqAccess,
-    VariantAccess, Visitor,
+    DeserializeOwned, DeserializeSeed, EnumAccess, Error as _, IntoDeserializer, MapAccess,
+    SeqAccess, VariantAccess, Visitor,
 };
 use serde::{Deserialize, Deserializer};
 
 use crate::gaps::Gaps;
+
+type Error = DeserializerError<UnexpectedEnd, Infallible>;
 
 /// Longer tuples are arrays, such as hashes: their items are no fields.
 const TUPLE_FIELDS: usize = 8;
@@ -149,7 +153,7 @@ impl<'de> Deserializer<'de> for &mut Walk<'de> {
         to: V,
     ) -> Result<V::Value, Error> {
         let index = u32::deserialize(&mut *self)?;
-        let variant = *variants.get(index as usize).ok_or(Error::DeserializeBadEnum)?;
+        let variant = *variants.get(index as usize).ok_or_else(|| Error::custom("no variant"))?;
         self.gaps.variant(name, variants, variant);
         self.variants.push(variant);
         to.visit_enum(Variant { walk: self, index, name: format!("{name}::{variant}") })
@@ -189,7 +193,7 @@ impl<'de> MapAccess<'de> for Items<'_, 'de> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
-        self.next_element_seed(seed)?.ok_or(Error::DeserializeUnexpectedEnd)
+        self.next_element_seed(seed)?.ok_or_else(|| Error::custom("a key without a value"))
     }
 }
 

@@ -19,7 +19,6 @@
 //! | [`ledger::check`] | a node, a disk | deltas, whole batches, summaries, pieces of stages, receipts |
 //! | [`postgres::check`] | a client of the PostgreSQL port | logins, SCRAM, messages, values, the rows of `COPY` |
 //! | [`certificate::check`] | any program | the name in a certificate |
-#![expect(clippy::unwrap_used, reason = "a check fails by panicking")]
 
 pub mod certificate;
 pub mod csv;

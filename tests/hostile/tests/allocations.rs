@@ -1,7 +1,6 @@
 //! Decoding allocates at most a constant times the input, whatever lengths the input claims.
 //!
 //! This is the only test in its process, because the counter counts all allocations of the process.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::sync::LazyLock;
 

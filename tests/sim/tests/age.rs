@@ -1,8 +1,6 @@
 //! A core must not grow with the age of a stream. The heap that it gives back when it is dropped covers all its
 //! collections.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::time::Duration;
 
 use sim::{Retention, Scenario, Views, World};

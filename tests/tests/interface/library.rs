@@ -183,7 +183,7 @@ impl Library<'_> {
 
     fn implementation(&mut self, scope: Scope<'_>, block: &ItemImpl) {
         let path = scope.owner;
-        if let Some((_, contract, _)) = &block.trait_ {
+        if let Some((contract, _)) = &block.trait_ {
             // Like a derive, the line has only the last segment.
             let last = contract.segments.last().unwrap();
             if last.ident != "Drop" {
@@ -208,7 +208,9 @@ impl Library<'_> {
     fn function(&mut self, scope: Scope<'_>, path: &str, signature: &Signature) {
         let Signature { asyncness, generics, output, .. } = signature;
         let arguments = signature.inputs.iter().map(|argument| match argument {
-            FnArg::Receiver(own) if own.reference.is_none() => quote!(self),
+            FnArg::Receiver(own) if !matches!(own.kind, syn::ReceiverKind::Reference(..)) => {
+                quote!(self)
+            }
             FnArg::Receiver(own) => own.to_token_stream(),
             FnArg::Typed(argument) => argument.ty.to_token_stream(),
         });

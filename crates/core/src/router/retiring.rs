@@ -39,7 +39,7 @@ impl Core {
             self.notices(from, job).retired();
         }
         let granted_ms =
-            Some(before_ms).filter(|_| self.facts.retention.promised(job) < Some(before_ms));
+            (self.facts.retention.promised(job) < Some(before_ms)).then_some(before_ms);
         self.facts.retention.promise(job, before_ms, generation);
         if granted_ms.is_some() {
             self.facts.retention.grant(job, before_ms, from);

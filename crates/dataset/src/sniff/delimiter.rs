@@ -8,7 +8,7 @@ use super::sample::{Sample, ambiguous, records_each, shown};
 use crate::Error;
 
 /// The delimiters that are looked for, the default first.
-pub(super) const CANDIDATES: [u8; 4] = [b',', b';', b'\t', b'|'];
+pub(super) const CANDIDATES: [u8; 4] = *b",;\t|";
 
 /// How well a delimiter fits.
 #[derive(Clone, Copy, Debug, Default)]

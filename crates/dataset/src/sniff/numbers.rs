@@ -37,7 +37,7 @@ pub(crate) fn find(schema: &TableSchema, values: &[Value<'_>]) -> Result<Spellin
     let mut spellings: Vec<_> = SPELLINGS.into_iter().filter(allowed).collect();
     if let Some(said) = thousands.filter(|_| spellings.is_empty()) {
         // An unusual separator: only the decimals are open.
-        let decimals = [b'.', b','].into_iter().filter(|byte| decimal.is_none_or(|d| d == *byte));
+        let decimals = (*b".,").into_iter().filter(|byte| decimal.is_none_or(|d| d == *byte));
         let decimals = decimals.filter(|byte| char::from(*byte) != said);
         spellings.extend(decimals.map(|decimal| (decimal, Some(said))));
     }

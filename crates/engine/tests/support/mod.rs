@@ -1,6 +1,5 @@
 //! Shared by the tests of the engine: datasets, the path through a cluster, and an oracle.
 #![allow(dead_code, reason = "each test file uses a part")]
-#![expect(clippy::unwrap_used, reason = "only tests are built on this")]
 
 pub(crate) mod coffee;
 pub(crate) mod naive;

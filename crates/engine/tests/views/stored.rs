@@ -67,10 +67,11 @@ fn damaged_bytes_are_errors() {
 #[test]
 fn the_stored_plan_decides_and_a_new_one_must_be_that_of_its_text() {
     let definition = define("SELECT sum(tokens) AS n FROM usage");
-    let mut body = lz4_flex::decompress_size_prepended(&definition[1..]).unwrap();
+    let mut body = lz4_flex::block::decompress_size_prepended(&definition[1..]).unwrap();
     let at = memchr::memmem::find(&body, b"sum(").unwrap();
     body[at..at + 3].copy_from_slice(b"max");
-    let changed = [&definition[..1], &lz4_flex::compress_prepend_size(&body)].concat().into();
+    let changed =
+        [&definition[..1], &lz4_flex::block::compress_prepend_size(&body)].concat().into();
     assert_eq!(folded(&changed).rows(), "n\n-293\n");
     assert!(
         View::open_within(&changed, Budget::NEW)

@@ -1,7 +1,7 @@
 //! Compiles comparisons of row values, such as `(a, b) < (1, 2)`, into those of their fields.
 
 use cortado_types::Type;
-use sqlparser::ast::Expr;
+use sqlparser::ast::{Expr, InTarget};
 
 use super::{Compiled, Compiler};
 use crate::call::plain_arguments;
@@ -35,7 +35,7 @@ impl Compiler<'_> {
         | Expr::IsNotNull(row)
         | Expr::IsDistinctFrom(row, _)
         | Expr::IsNotDistinctFrom(row, _)
-        | Expr::InList { expr: row, list: _, negated: _ }
+        | Expr::In { expr: row, target: InTarget::List(_), negated: _, global: false }
         | Expr::Between { expr: row, negated: _, low: _, high: _ }) = whole
         else {
             return Ok(None);
@@ -47,7 +47,7 @@ impl Compiler<'_> {
                 matches!(whole, Expr::IsDistinctFrom(..)),
                 self.combined(Op::And, pairs(row, other)?, |this, (l, r)| this.same(l, r))?,
             ),
-            Expr::InList { expr: _, list, negated } => (
+            Expr::In { expr: _, target: InTarget::List(list), negated, global: _ } => (
                 *negated,
                 self.combined(Op::Or, list, |this, other| {
                     this.compare_rows(Comparison::Equal, row, other)

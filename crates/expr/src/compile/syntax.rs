@@ -1,7 +1,7 @@
 //! Compiles what SQL writes with words of its own, such as `is`, `in`, `case`, `cast`, `like` and `extract`.
 
 use cortado_types::Choice;
-use sqlparser::ast::{Array, CastKind, Expr, ObjectName};
+use sqlparser::ast::{Array, CastKind, Expr, InTarget, ObjectName};
 
 use super::texts::side;
 use super::{Compiled, Compiler};
@@ -104,7 +104,9 @@ impl Compiler<'_> {
             Expr::Between { expr, negated, low, high } => {
                 (*negated, self.between([expr, low, high])?)
             }
-            Expr::InList { expr, list, negated } => (*negated, self.in_list(expr, list)?),
+            Expr::In { expr, target: InTarget::List(list), negated, global: false } => {
+                (*negated, self.in_list(expr, list)?)
+            }
             Expr::Like { negated, any: false, expr, pattern, escape_char } => {
                 (*negated, self.like(expr, pattern, escape_char.as_deref(), false)?)
             }
@@ -134,12 +136,14 @@ fn unsupported(expr: &Expr) -> String {
         Expr::Convert { .. } => ("CONVERT", "write cast(x as type)"),
         Expr::Cast { .. } => ("a cast with FORMAT", "use strftime or strptime"),
         Expr::Tuple(_) => ("a row of values outside of a comparison", "use jsonb_build_array"),
-        Expr::InUnnest { .. } => ("IN UNNEST", "write = ANY (array)"),
+        Expr::In { target: InTarget::Unnest(_), .. } => ("IN UNNEST", "write = ANY (array)"),
         Expr::Struct { .. } | Expr::Dictionary(_) | Expr::Map(_) => {
             ("a struct or map", "use jsonb_build_object")
         }
         Expr::JsonAccess { .. } => ("a path with a colon", "use ->"),
-        Expr::Exists { .. } | Expr::Subquery(_) | Expr::InSubquery { .. } => {
+        Expr::Exists { .. }
+        | Expr::Subquery(_)
+        | Expr::In { target: InTarget::Subquery(_), .. } => {
             ("a subquery in this place", "join its table")
         }
         _ => {

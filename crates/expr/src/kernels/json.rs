@@ -85,7 +85,8 @@ pub(crate) fn contains(whole: &Json, part: Json) -> Option<bool> {
         part
     };
     let mut left = STEPS;
-    Some(covers(whole, &part, &mut left)).filter(|_| left > 0)
+    let is_covered = covers(whole, &part, &mut left);
+    (left > 0).then_some(is_covered)
 }
 
 fn covers(whole: &Json, part: &Json, left: &mut usize) -> bool {

@@ -47,7 +47,7 @@ pub(super) struct Masks {
 pub(super) fn mask(block: &[u8; BLOCK], byte: u8) -> u64 {
     let lanes = block.as_chunks::<LANES>().0.iter().enumerate();
     lanes.fold(0, |mask, (at, lanes)| {
-        let equal = u8x16::new(*lanes).simd_eq(u8x16::splat(byte));
+        let equal = u8x16::from_array(*lanes).simd_eq(u8x16::splat(byte));
         mask | u64::from(equal.to_bitmask()) << (LANES * at)
     })
 }

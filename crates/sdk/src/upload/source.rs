@@ -48,7 +48,6 @@ pub enum Read {
 }
 
 /// What a thread reads and sends through a channel.
-#[must_use]
 pub fn reads_from(mut channel: mpsc::Receiver<Read>) -> Reads {
     stream::poll_fn(move |context| channel.poll_recv(context)).boxed()
 }

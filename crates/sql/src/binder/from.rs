@@ -135,10 +135,11 @@ impl Binder<'_> {
                 partitions,
                 json_path,
                 sample,
-                index_hints,
+                index_directives,
+                inheritance: None,
             } if args.is_none() || name.to_string().eq_ignore_ascii_case("hop") => {
                 let extras = [
-                    (!with_hints.is_empty() || !index_hints.is_empty(), "a hint for a table"),
+                    (!with_hints.is_empty() || !index_directives.is_empty(), "a hint for a table"),
                     (version.is_some() && args.is_some(), "a snapshot of hop"),
                     (*with_ordinality, "WITH ORDINALITY"),
                     (!partitions.is_empty(), "PARTITION"),
@@ -516,6 +517,9 @@ fn shared_columns(
                 simple_name(name).cloned().ok_or_else(fail)
             });
             names.collect::<Binding<_>>()?
+        }
+        JoinConstraint::UsingAlias(_, alias) => {
+            return Err(unsupported("an alias of USING", alias.span));
         }
         JoinConstraint::Natural => {
             let at = at();

@@ -4,7 +4,7 @@ use cortado_expr::{AggregateKind, Comparison, NodeId, Op, row_fields};
 use cortado_logical::JoinKind;
 use cortado_types::Type;
 use sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArguments, Query, Spanned, UnaryOperator,
+    BinaryOperator, Expr, Function, FunctionArguments, InTarget, Query, Spanned, UnaryOperator,
 };
 
 use super::error::{Binding, mismatch, refuse, unsupported, wrong};
@@ -34,7 +34,7 @@ impl<'q> Test<'q> {
             Expr::Exists { subquery, negated } => {
                 (subquery, Vec::new(), Comparison::Equal, *negated)
             }
-            Expr::InSubquery { expr, subquery, negated } => {
+            Expr::In { expr, target: InTarget::Subquery(subquery), negated, global: false } => {
                 (subquery, values(expr), Comparison::Equal, *negated)
             }
             Expr::AnyOp { left, compare_op, right, is_some: _ }

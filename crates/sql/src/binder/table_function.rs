@@ -94,9 +94,10 @@ fn call_in(factor: &TableFactor) -> Option<(Function, bool, Option<&TableAlias>)
             sample: None,
             json_path: None,
             with_hints,
-            index_hints,
+            index_directives,
+            inheritance: None,
             partitions,
-        } if with_hints.is_empty() && index_hints.is_empty() && partitions.is_empty() => {
+        } if with_hints.is_empty() && index_directives.is_empty() && partitions.is_empty() => {
             (name.clone(), args.clone(), with_ordinality, alias)
         }
         TableFactor::Function { name, args, with_ordinality, alias, lateral: _ } => {

@@ -27,7 +27,7 @@ impl Annex {
         let layout = carried.clone().find(|own| !own.cells.is_empty())?.layout;
         let mut rows = Vec::with_capacity(carried.clone().map(|own| own.cells.len() + 1).sum());
         for own in carried {
-            rows = postcard::to_extend(&own.cells.len(), rows).ok()?;
+            postcard::to_extend(&own.cells.len(), &mut rows).ok()?;
             rows.extend_from_slice(own.cells);
         }
         Some(Self {

@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::event::{Fact, Facts};
 
-fn put(delta: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, delta).expect("facts have no unserializable type")
+fn put(mut delta: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, &mut delta).expect("facts have no unserializable type");
+    delta
 }
 
 fn take<'a, T: Deserialize<'a>>(rest: &mut &'a [u8]) -> Option<T> {

@@ -230,7 +230,7 @@ impl Column {
                     Some("unix_ms") => seconds(6)?,
                     Some(pattern) => {
                         let zone = self.zone().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()?;
-                        let time = iso.parse::<Timestamp>().ok()?.to_zoned(zone);
+                        let time = iso.parse::<Timestamp>().ok()?.to_zoned_datetime(zone);
                         quoted(&jiff::fmt::strtime::format(pattern, &time).ok()?)
                     }
                 }

@@ -137,7 +137,7 @@ fn write_all<'j>(
     let line = |level: Option<usize>| {
         level
             .into_iter()
-            .flat_map(|level| [b'\n'].into_iter().chain(std::iter::repeat_n(b' ', 4 * level)))
+            .flat_map(|level| std::iter::once(b'\n').chain(std::iter::repeat_n(b' ', 4 * level)))
     };
     let below = level.map(|level| level + 1);
     out.push(*open);

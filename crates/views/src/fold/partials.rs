@@ -19,9 +19,8 @@ pub(super) struct Partials {
 
 impl Partials {
     pub(super) fn push(&mut self, key: &[u8], pane: i64, state: &[u8]) {
-        let bytes =
-            postcard::to_extend(&Partial { key, pane, state }, std::mem::take(&mut self.bytes));
-        self.bytes = bytes.expect("a vector takes all bytes");
+        postcard::to_extend(&Partial { key, pane, state }, &mut self.bytes)
+            .expect("a vector takes all bytes");
     }
 
     pub(super) fn merge_if_grown(&mut self, view: &View) -> Result<(), DeltaError> {

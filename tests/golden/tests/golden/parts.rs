@@ -119,7 +119,6 @@ fn a_released_block_gives_its_events_and_its_columns() {
 }
 
 /// The values of the events that count.
-#[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 fn scanned(block: &[u8]) -> String {
     let (wanted, mut rows) = (PLAN.columns().typed(), Vec::new());
     let read = |range: Range<usize>| block.get(range).map(Bytes::copy_from_slice);

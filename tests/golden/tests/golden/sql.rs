@@ -63,7 +63,6 @@ fn plans_and_stored_tables_have_their_released_bytes() {
     );
 }
 
-#[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 fn check(rules: u32, language: Language, query: &str) {
     let mut golden = Golden::of_version(Format::Rules, rules, "sql");
     let columns = COLUMNS.map(|(name, ty)| (name.to_owned(), ty.into())).to_vec();

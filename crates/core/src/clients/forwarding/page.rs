@@ -14,7 +14,6 @@ use cortado_protocol::job::{JobStatus, ListedJob};
 use cortado_protocol::limits::{HEAD_BYTES, JOBS_PER_ANSWER};
 use cortado_protocol::listing::JobRow;
 use cortado_protocol::{JobId, NodeId};
-use postcard::ser_flavors::Size;
 
 /// Most bytes of a page that has more than [`JOBS_PER_ANSWER`] jobs.
 const PAGE_BYTES: usize = HEAD_BYTES / 2;
@@ -85,8 +84,7 @@ impl<Row: JobRow> Rows<Row> {
     fn finish(self) -> Vec<Row> {
         let (mut page, mut bytes) = (Vec::new(), 0);
         for (job, row) in self.jobs {
-            bytes += postcard::serialize_with_flavor(&row, Size::default())
-                .expect("counting can't fail");
+            bytes += postcard::serialized_size(&row).expect("counting can't fail");
             let fits = bytes <= PAGE_BYTES && self.complete_to.is_none_or(|last| job <= last);
             if !fits && page.len() >= JOBS_PER_ANSWER {
                 break;

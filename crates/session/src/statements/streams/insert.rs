@@ -110,7 +110,7 @@ async fn events_of(
     let copy = as_copy(run, insert, changed).await?;
     let mut results = Vec::from_iter(run.cx.env.input.clone().map(Input::into_events).transpose()?);
     let queries = copy.as_ref().map_or(insert.queries(), std::slice::from_ref);
-    let restored = Some(&changed.stream).filter(|_| copy.is_none() && insert.columns.is_empty());
+    let restored = (copy.is_none() && insert.columns.is_empty()).then_some(&changed.stream);
     for query in if results.is_empty() { queries } else { &[] } {
         let work = if query.is_list() && !insert.by_name {
             Work::Rows(target_of(insert, schema), query.clone())

@@ -93,13 +93,8 @@ impl Engine {
                 _ => end(&engine, &id).await?,
             }
             tracing::info!(%node, kill, "starting a container");
-            match engine.start_container(&id, None::<StartContainerOptions>).await {
-                // 304: it runs already.
-                Err(DockerError::DockerResponseServerError { status_code: 304, .. }) | Ok(()) => {
-                    Ok(())
-                }
-                Err(error) => Err(error.into()),
-            }
+            engine.start_container(&id, None::<StartContainerOptions>).await?;
+            Ok(())
         })
         .await
     }
