@@ -52,16 +52,15 @@ fn ignoring_the_case_of_wide_classes_has_a_budget() {
 
 #[test]
 fn parsing_has_a_budget() {
-    let calls = nested(40, "position(", "'a'", ", 'b')");
+    let long = format!("concat({})", list(1_500, "1", ","));
+    let calls = nested(40, "position(", &long, ", 'b')");
     refused(&format!("SELECT {calls}"), "steps");
-    refused(
-        &format!("SELECT {}", calls.replace("'a'", &format!("'a'{}", " ".repeat(50_000)))),
-        "steps",
-    );
+    let padded = format!("'a'{}", " ".repeat(50_000));
+    refused(&format!("SELECT {}", nested(40, "position(", &padded, ", 'b')")), "steps");
     // The statements of a script share it.
-    let each = format!("SELECT {};", nested(10, "position(", "'a'", ", 'b')"));
+    let each = format!("SELECT {};", nested(10, "position(", &long, ", 'b')"));
     assert!(sql::parse(&each).is_ok());
-    refused(&each.repeat(500), "steps");
+    refused(&each.repeat(20), "steps");
     let toml = format!(
         "name = 'p'\n[tables.t]\nfiles = 't.csv'\ncolumns = {{ n = 'int' }}\n[[queries]]\noutput = 'q.csv'\n\
          from = 't'\nselect = ['n']\nwhere = \"{calls} = n\""

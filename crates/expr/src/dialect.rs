@@ -1,7 +1,7 @@
 //! The generic dialect of the parser with PostgreSQL's precedence, and with a count of its steps.
 //!
 //! The parser backtracks: it tries one reading of a call such as `position(…)`, and then another. Each level of such
-//! calls doubles its work. It asks its dialect before every operand and operator, so the dialect can stop it.
+//! calls reads its arguments again. It asks its dialect before every operand and operator, so the dialect can stop it.
 
 use std::any::TypeId;
 use std::cell::Cell;

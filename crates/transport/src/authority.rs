@@ -74,7 +74,7 @@ impl Authority {
     /// If the cluster's name is not possible in a certificate.
     pub fn generate(cluster: &str, party: Party) -> Result<Self, AuthorityError> {
         let identity = Identity::Authority { cluster: checked_name(cluster)?.to_owned(), party };
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         // Authorities must differ in their subject, or a verifier would take one for another.
         let mark = content_hash(key.public_key_raw());
         let subject = format!("Cortado {cluster} {party} authority {mark:016x}");
@@ -185,7 +185,7 @@ impl Authority {
     fn issue(&self, mut params: CertificateParams) -> Result<Issued, AuthorityError> {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let certificate_pem = params.signed_by(&key, &self.issuer)?.pem();
         Ok(Issued { certificate_pem, key_pem: key.serialize_pem() })
     }
@@ -240,6 +240,11 @@ fn write(path: &Path, text: &str, secret: bool) -> Result<(), AuthorityError> {
         fs::rename(&temporary, path)
     };
     write().map_err(|source| AuthorityError::File { path: path.into(), source })
+}
+
+/// P-256 is the curve that ring is fastest with.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 #[cfg(test)]

@@ -185,7 +185,7 @@ impl Connections {
             .uri(url)
             .header(CONTENT_TYPE, "application/json");
         for (name, value) in headers {
-            request = request.header(name, value);
+            request = request.header(name, value.as_bytes());
         }
         let request = request.body(Full::from(body))?;
         let answer = self.client.request(request).await.map_err(PostError::Connection)?;

@@ -191,7 +191,7 @@ impl Http {
             .method(method)
             .uri(format!("http://{}{path}", self.addr));
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         let request = request.body(body).expect("headers are right");
         read(self.agent.run(request).ok()?)

@@ -2,12 +2,11 @@
 
 use std::path::PathBuf;
 
-/// The folder of the programs. Programs of this crate run there too; its tests run in `deps` below
-/// it.
+/// The folder of the programs. Programs of this crate run there too; its tests run in `build/PACKAGE/HASH/out` below it.
 pub(crate) fn programs() -> PathBuf {
     let program = std::env::current_exe().expect("a running program has a path");
     let folder = program.parent().expect("a program lies in a folder");
-    let above = folder.parent().filter(|_| folder.ends_with("deps"));
+    let above = folder.ancestors().nth(4).filter(|_| folder.ends_with("out"));
     above.unwrap_or(folder).to_owned()
 }
 

@@ -132,7 +132,15 @@ fn a_reader_without_a_token_is_refused_within_little_memory() {
         (aggregates("count(DISTINCT a)"), "too long"),
         (format!("SELECT {copies} FROM (SELECT {long} AS a FROM hourly) s"), "32.0 MiB"),
         (format!("SELECT {} FROM hourly", [long; 100].join(", ")), "32.0 MiB"),
-        (format!("SELECT {}'a'{}", "position(".repeat(40), ", 'b')".repeat(40)), "steps"),
+        (
+            format!(
+                "SELECT {}'a'{}{}",
+                "position(".repeat(40),
+                " ".repeat(50_000),
+                ", 'b')".repeat(40)
+            ),
+            "steps",
+        ),
     ] {
         let answer = meter.ask(&sql);
         assert!(

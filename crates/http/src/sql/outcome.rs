@@ -118,7 +118,7 @@ impl Outcome {
         let cuts: Vec<_> =
             self.remarks.cuts.iter().map(|read| format!("{}={}", read.stream, read.cut)).collect();
         if !cuts.is_empty()
-            && let Ok(cuts) = HeaderValue::from_str(&cuts.join(", "))
+            && let Ok(cuts) = HeaderValue::from_bytes(cuts.join(", ").as_bytes())
         {
             headers.insert("cortado-cut", cuts);
         }
