@@ -53,8 +53,11 @@ fn a_node_with_damaged_state_files_says_what_to_delete_and_is_refilled() {
     );
     cluster.kill("node-2");
     state_files(&cluster, "node-2").iter().for_each(|file| damage(file));
+    // Its first start may have logged that line, too.
+    let refills = || cluster.log("node-2").matches("the refill is complete").count();
+    let before = refills();
     assert!(start_as_advised(&cluster, "node-2").contains("while its peers run"));
-    cluster.await_line("node-2", "the refill is complete");
+    wait_for("the refill", 60, || (refills() > before).then_some(()));
     cluster.await_members();
     cluster.await_moves();
     cluster.kill("node-1");
