@@ -376,6 +376,13 @@ impl JobEntry {
         number >= Self::PUBLISHERS && number < Self::CRASHES
     }
 
+    /// Whether the entry of this number may be dropped before its job: it is about a publisher, or defines a view.
+    #[must_use]
+    pub const fn may_be_dropped(number: u64) -> bool {
+        let is_of_view = number >= Self::VIEWS && number < Self::ACKNOWLEDGEMENTS;
+        Self::is_of_publisher(number) || is_of_view && number.is_multiple_of(2)
+    }
+
     /// The entry's number on the job log's edge.
     #[must_use]
     pub fn number(&self) -> u64 {

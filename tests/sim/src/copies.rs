@@ -54,9 +54,9 @@ pub(crate) fn all_slots<'s>(sets: impl IntoIterator<Item = &'s SlotSet>) -> Slot
     sets.into_iter().fold(SlotSet::EMPTY, |all, set| all.or(*set))
 }
 
-/// The first of the entries that have one floor: an entry about a publisher has its own.
+/// The first of the entries that have one floor: an entry about a publisher or a view has its own.
 fn kept_with(key: &EntryKey) -> EntryKey {
-    let is_alone = key.edge == Edge::JOB && JobEntry::is_of_publisher(key.number);
+    let is_alone = key.edge == Edge::JOB && JobEntry::may_be_dropped(key.number);
     if is_alone { *key } else { EntryKey { number: 0, ..*key } }
 }
 

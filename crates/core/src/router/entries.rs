@@ -104,7 +104,7 @@ impl Core {
                 }
 
                 // The publisher may have left while this was being written.
-                if ledger.is_about_over(job, &entry) {
+                if ledger.is_about_over(job, &entry) || may_end_view(&entry) {
                     with_over.insert(job);
                 }
                 jobs.take_effect(job, *now, *wall_ms, entry);
@@ -112,7 +112,7 @@ impl Core {
             jobs.recorded(job, record);
         }
         done.into_iter().for_each(|job| self.drop_batches(job));
-        with_over.into_iter().for_each(|job| self.drop_publishers(job));
+        with_over.into_iter().for_each(|job| self.drop_needless_entries(job));
     }
 
     /// Records are durable here. A slot's task waits for a durable record, a coordinator for a durable
@@ -229,7 +229,7 @@ impl Core {
             }
             self.plan_job(key.job);
             if is_over {
-                self.drop_publishers(key.job);
+                self.drop_needless_entries(key.job);
             }
         }
         if own {
@@ -283,4 +283,9 @@ impl Core {
         let next = self.coordination.entry_failed(&self.facts, key, &error);
         self.lead_coordination(next);
     }
+}
+
+/// Whether the definition of a view may be needless with this entry. They come in any order.
+const fn may_end_view(entry: &JobEntry) -> bool {
+    matches!(entry, JobEntry::Successor { .. } | JobEntry::Succeeded(..) | JobEntry::DropView(_))
 }

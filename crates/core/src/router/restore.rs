@@ -172,8 +172,14 @@ impl Core {
         if !self.facts.vouches(self.facts.config.node) {
             self.begin_recovery();
         }
-        let retired: Vec<_> = self.facts.retention.all_floors().map(|(job, _)| job).collect();
-        retired.into_iter().for_each(|job| self.drop_publishers(job));
+        let replaced = self
+            .facts
+            .jobs
+            .iter()
+            .filter(|(_, log)| log.stream().views.needless_entries().next().is_some());
+        let retired = self.facts.retention.all_floors().map(|(job, _)| job);
+        let streams = Vec::from_iter(retired.chain(replaced.map(|(job, _)| job)));
+        streams.into_iter().for_each(|job| self.drop_needless_entries(job));
         let drops = |job, log: &JobLog| log.manifest().is_some_and(|end| drops_batches(job, end));
         let done = self.facts.jobs.iter().filter(|(job, log)| drops(*job, log));
         let done: Vec<_> = done.map(|(job, _)| job).collect();

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
-use cortado_protocol::{JobId, NodeId, frame};
+use cortado_protocol::{Edge, JobId, NodeId, frame};
 
 use super::Core;
 use crate::coordinator::Event;
@@ -156,19 +157,23 @@ impl Core {
     fn drop_retired(&mut self, job: JobId, floors: &Floors) {
         self.facts.retention.stop_lingering(job, floors.before_ms);
         self.facts.ledger.retire(&mut self.out, job, floors);
-        self.drop_publishers(job);
+        self.drop_needless_entries(job);
         // Work that waited for retired batches does not need them any more.
         self.slot_tasks.after_append(&self.facts, &mut self.out, job);
         self.handoff.go_on_fetching(&self.facts, &mut self.out, job);
         self.drive_stream(job);
     }
 
-    /// Drops the entries of the job log about publishers that are over.
-    pub(super) fn drop_publishers(&mut self, job: JobId) {
+    /// Drops the entries of the job log about publishers that are over, and the needless ones about views.
+    pub(super) fn drop_needless_entries(&mut self, job: JobId) {
         let Facts { jobs, ledger, .. } = &mut self.facts;
-        if let (Some(floors), Some(log)) = (ledger.floors(job).cloned(), jobs.get_mut(job)) {
-            let over = log.take_over(&floors);
-            ledger.drop_publishers(&mut self.out, job, &over);
-        }
+        let Some(log) = jobs.get_mut(job) else { return };
+        let over = ledger.floors(job).map(|floors| log.take_over(floors)).unwrap_or_default();
+        let is_held = |number: &u64| {
+            ledger.edge(job, Edge::JOB).is_some_and(|held| held.meta().contains(*number))
+        };
+        let views = Vec::from_iter(log.stream().views.needless_entries().filter(is_held));
+        let publishers = over.into_iter().flat_map(JobEntry::numbers_of);
+        ledger.drop_entries(&mut self.out, job, publishers.chain(views));
     }
 }

@@ -309,9 +309,14 @@ impl Ledger {
         self.job_mut(job).retire(job, floors);
     }
 
-    /// Drops the entries of a stream's log about publishers that are over.
-    pub(crate) fn drop_publishers(&mut self, out: &mut Outbox, job: JobId, over: &[Edge]) {
-        for number in over.iter().flat_map(|edge| JobEntry::numbers_of(*edge)) {
+    /// Drops entries of a stream's log.
+    pub(crate) fn drop_entries(
+        &mut self,
+        out: &mut Outbox,
+        job: JobId,
+        numbers: impl Iterator<Item = u64>,
+    ) {
+        for number in numbers {
             self.job_mut(job).drop_entry(number);
             out.effect(Effect::Forget(Group::of(&EntryKey { job, edge: Edge::JOB, number })));
         }

@@ -46,7 +46,7 @@ pub struct MovedRecord {
 pub struct Group(u128);
 
 impl Group {
-    /// The job's log without publishers, and its result: kept until the job is dropped.
+    /// The job's log without publishers and views, and its result: kept until the job is dropped.
     #[must_use]
     pub fn kept(job: JobId) -> Self {
         Self(job.0)
@@ -73,7 +73,7 @@ impl Group {
         job.is_part() && job.part_kind().is_some()
     }
 
-    /// Such a block; or an entry of the job log about a publisher, which is dropped when the publisher has left the stream.
+    /// Such a block; or an entry of the job log about a publisher or a view, which is dropped when that has left the stream.
     pub(crate) fn of_entry(job: JobId, number: u64) -> Self {
         let bytes = [&job.0.to_le_bytes()[..], &number.to_le_bytes()].concat();
         Self(wide_hash(&bytes))
@@ -91,14 +91,14 @@ impl Group {
                 Self::of_entry(key.job, key.number)
             }
             edge if edge.is_upload() => Self::batches(key.job),
-            Edge::JOB if JobEntry::is_of_publisher(key.number) => {
+            Edge::JOB if JobEntry::may_be_dropped(key.number) => {
                 Self::of_entry(key.job, key.number)
             }
             _ => Self::kept(key.job),
         }
     }
 
-    /// All groups of a job except those of blocks, and of a stream's batches and publishers.
+    /// All groups of a job except those of blocks, and of a stream's batches, publishers and views.
     #[must_use]
     pub fn all(job: JobId) -> [Self; 2] {
         [Self::kept(job), Self::batches(job)]

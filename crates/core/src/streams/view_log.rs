@@ -145,8 +145,13 @@ impl ViewLog {
         self.accepted.entry(self.last_heir(id)).or_default().extend(failures);
     }
 
-    /// Whether an acknowledgement has named just these events. Retirement joins panes, which adds their digests.
+    /// Whether an acknowledgement has named just these events. Retirement joins panes, which adds their digests. Retired
+    /// failures only grow, so their number names them, too.
     pub fn has_accepted(&self, id: ViewId, failed: &FailedEvents) -> bool {
+        let retired = self.acknowledged(id).map_or(0, |gaps| gaps.failed);
+        if failed.times.start == i64::MIN && failed.events <= retired {
+            return true;
+        }
         self.accepted.get(&id).into_iter().flatten().any(|panes| {
             let own = panes.iter().filter(|(start, _)| failed.times.contains(start));
             let all = own.fold((0_u64, 0_u64), |(events, digest), (_, more)| {
@@ -202,6 +207,13 @@ impl ViewLog {
             id = heir;
         }
         id
+    }
+
+    /// The numbers of the entries that define replaced or dropped successors. Each `REFRESH` makes one, with its copies
+    /// of the joined tables. They are not needed: only the definition of a first view also takes a name.
+    pub(crate) fn needless_entries(&self) -> impl Iterator<Item = u64> {
+        let gone = self.heirs.values().filter(|heir| self.is_gone(**heir));
+        gone.copied().map(JobEntry::number_of_view)
     }
 
     /// The view that this one still waits to replace.

@@ -110,7 +110,9 @@ fn first_of(request: &ClientRequest) -> Option<(EntryKey, Slot)> {
 
 fn not_found(facts: &Facts, EntryKey { job, edge, number }: EntryKey) -> ClientResponse {
     let may_be_over = edge == Edge::JOB && JobEntry::is_of_publisher(number);
+    let views = facts.jobs.get(job).filter(|_| edge == Edge::JOB).map(|log| &log.stream().views);
     if facts.retention.floors(job).is_some_and(|floors| may_be_over || floors.is_gone(edge, number))
+        || views.is_some_and(|views| views.needless_entries().any(|needless| needless >= number))
     {
         let message = "a stream was compacted before the backup had read it";
         return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.with(message));

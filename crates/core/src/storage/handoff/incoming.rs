@@ -252,9 +252,20 @@ impl Incoming {
     }
 }
 
-/// What this node owns of an offer and does not hold.
+/// What this node owns of an offer and does not hold, without what it would drop at once.
 fn missing_of(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<EdgeCoverage> {
-    facts.ledger.not_held(job, &owned(facts, job, offered))
+    let mut missing = facts.ledger.not_held(job, &owned(facts, job, offered));
+    missing.retain_mut(|part| {
+        part.coverage = part.coverage.minus(&needless(facts, job, part.edge));
+        !part.coverage.is_empty()
+    });
+    missing
+}
+
+/// The entries of an edge that this node drops for good. They count as held.
+fn needless(facts: &Facts, job: JobId, edge: Edge) -> Coverage {
+    let log = facts.jobs.get(job).filter(|_| edge == Edge::JOB);
+    log.into_iter().flat_map(|log| log.stream().views.needless_entries()).collect()
 }
 
 /// What this node owns of a page of an offer.
@@ -282,6 +293,8 @@ pub(super) fn say_have(
             if let Some(edge) = held.edge(offer.edge) {
                 have.extend(edge.held_of(&offer, true));
             }
+            let coverage = offer.coverage.and(&needless(facts, job, offer.edge));
+            have.extend((!coverage.is_empty()).then_some(EdgeCoverage { coverage, ..offer }));
         }
     }
     let log = facts.config.log;
