@@ -17,6 +17,7 @@ mod doors;
 mod ending;
 mod erasure;
 mod faults;
+mod frozen;
 mod groups;
 mod guards;
 mod history;

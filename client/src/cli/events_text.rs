@@ -101,7 +101,10 @@ fn lines(stream: &Stream) -> Vec<String> {
     if let Some(before) = &stream.retired_before {
         lines.push(format!("retired: windows that end by {before}; they get no revision"));
     }
-    if let Some(hold) = &stream.retirement_hold {
+    lines.extend(stream.retirement_hold.iter().flat_map(|hold| &hold.views).map(|view| {
+        format!("retirement is held for the events without a partner in the view {view}: REFRESH it, or acknowledge them")
+    }));
+    if let Some(hold) = stream.retirement_hold.as_ref().filter(|hold| !hold.publishers.is_empty()) {
         let (names, left) = (first_names(hold.publishers.clone()), span(hold.left_ms));
         lines.push(format!(
             "retirement is held until the backfill of {names} ends, or is silent for another {left}"

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Fate, Lease, NameId, NameState, NotePage, Object, RIGHTS, Verdict,
+    Fate, Lease, NameId, NameState, NotePage, Object, ObjectKind, RIGHTS, Verdict,
 };
 use cortado_protocol::part::PartId;
 use cortado_protocol::topology::MemberMap;
@@ -164,6 +164,15 @@ impl State {
     #[must_use]
     pub fn name_of(&self, object: JobId) -> Option<&str> {
         Some(&self.objects.get(&object)?.named.name)
+    }
+
+    /// The owner and the fingerprint of each table with a name.
+    #[must_use]
+    pub fn fingerprints_of(&self, name: &str) -> Vec<(&str, i64)> {
+        let named = self.objects.values().filter(|entry| entry.named.name == name);
+        let tables =
+            named.filter(|entry| entry.kind == ObjectKind::Table && entry.defined.is_some());
+        tables.map(|entry| (&*entry.named.owner, entry.content.listed_fingerprint())).collect()
     }
 
     /// The definition of the object with the schemas, the roles and the grants.

@@ -89,8 +89,9 @@ impl Stream {
         let steps = self.state.compacting().map_or(0, |compacting| compacting.steps);
         steps > BURST
             && !steps.is_multiple_of(BURST)
-            && facts.passed_ms().and_then(due) > self.state.retired_ms()
-            && self.state.retirement_hold(log, &self.plan, facts.now).is_none()
+            && facts.passed_ms().and_then(due).is_some_and(|due| {
+                Some(due) > self.state.retired_ms() && !self.is_held(facts, log, due)
+            })
     }
 
     /// Moves the runs of the views out of the entries that go, and notes when nothing is left to do.

@@ -66,12 +66,10 @@ pub(super) fn hide_acknowledged(log: &StreamLog, snapshot: &mut Snapshot) {
     snapshot.conflicts.acknowledged.clone_from(&log.acknowledged_conflicts);
     for status in &mut snapshot.views {
         let gaps = log.views.acknowledged(status.id);
-        // Retired failures only grow, so their number names them.
         let (mut retired, mut kept) = (gaps.map_or(0, |gaps| gaps.failed), 0);
         for failed in snapshot.failed.get_mut(&status.id).into_iter().flatten() {
             let is_retired = failed.times.start == i64::MIN;
-            failed.is_acknowledged =
-                log.views.has_accepted(status.id, failed) || is_retired && failed.events <= retired;
+            failed.is_acknowledged = log.views.has_accepted(status.id, failed);
             match (failed.is_acknowledged, is_retired) {
                 (true, true) => retired = failed.events,
                 (true, false) => kept += failed.events,

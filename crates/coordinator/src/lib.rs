@@ -85,6 +85,7 @@ mod state;
 mod status;
 mod stream;
 mod turns;
+mod unmatched;
 mod vacuum;
 mod views;
 

@@ -24,10 +24,11 @@ impl Stream {
         self.choose_retirement(facts, (job, log));
         let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
         // A backfill or a statement may have opened since the attempt began. The promises name them all.
-        let is_held = self.retiring.is_some()
-            && self.has_free_ballots()
-            && (self.state.retirement_hold(log.stream(), &self.plan, facts.now).is_some()
-                || lacks_catalog(facts, log.stream()));
+        let is_held = self.retiring.as_ref().is_some_and(|own| {
+            self.has_free_ballots()
+                && (self.is_held(facts, log.stream(), own.retired_ms)
+                    || lacks_catalog(facts, log.stream()))
+        });
         let Some(retiring) = &mut self.retiring else { return false };
         if is_held {
             retiring.retired_ms = Floors::NOTHING_RETIRED.start;
@@ -142,11 +143,20 @@ impl Stream {
         {
             return None;
         }
-        if self.state.retirement_hold(log, &self.plan, facts.now).is_some() {
+        let due = facts.passed_ms().and_then(|passed_ms| {
+            self.state.next_retirement(log, &self.plan, (facts.now, passed_ms))
+        });
+        if self.is_held(facts, log, due.unwrap_or(i64::MIN)) {
             self.state.postpone_retirement();
             return None;
         }
-        self.state.next_retirement(log, &self.plan, (facts.now, facts.passed_ms()?))
+        due
+    }
+
+    /// Whether a backfill or a view keeps the windows that end by a time from being retired.
+    pub(super) fn is_held(&self, facts: &Facts, log: &StreamLog, before_ms: i64) -> bool {
+        self.state.retirement_hold(log, &self.plan, facts.now).is_some()
+            || !self.holding_views(facts, log, before_ms).is_empty()
     }
 
     /// Whether windows are old by this node's clock, and stay because the clocks of no majority are known to agree.

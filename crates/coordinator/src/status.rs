@@ -33,7 +33,11 @@ pub(super) fn live_status(
     let waits_for = waits_for.or_else(|| self::waits_for(facts, (log, stream), &status));
     let stall =
         dispute.or_else(|| stall(facts, (log.stream(), stream), &status, waits_for.as_deref()));
-    let hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
+    let mut hold = stream.state.retirement_hold(log.stream(), &stream.plan, facts.now);
+    let views = stream.holding_views(facts, log.stream(), i64::MAX);
+    if !views.is_empty() && stream.plan.retention_ms().is_some() {
+        hold.get_or_insert_default().views = views;
+    }
     let unlettered = status.publishers.iter().filter_map(|source| {
         let edge = source.publisher.edge();
         let end = source.sealed.as_ref().map_or(source.prefix, |seal| seal.end);

@@ -47,7 +47,7 @@ pub use self::draft::Draft;
 pub use self::folder::{EmitState, Folder};
 pub use self::heir::Heir;
 pub use self::inheritance::Inheritance;
-pub use self::json::{EmitRow, is_text_in_json, needs_escapes};
+pub use self::json::{EmitRow, LACKS_EVENT, is_text_in_json, needs_escapes};
 pub use self::key::FirstKey;
 pub use self::lineage::Lineage;
 pub use self::merger::Merger;

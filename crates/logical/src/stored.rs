@@ -39,6 +39,9 @@ pub struct StoredTable {
     /// It changes with the rows, and not with a compaction.
     #[serde(skip)]
     pub fingerprint: i64,
+    /// What the catalog lists for these rows. It is another number while some loads are no parts yet.
+    #[serde(skip)]
+    pub listed_fingerprint: i64,
 }
 
 /// A column of a stored table.

@@ -223,6 +223,7 @@ impl ClientRequest {
                     | ViewRequest::Options(_)
                     | ViewRequest::Current(_)
                     | ViewRequest::Gaps
+                    | ViewRequest::Unmatched(_)
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::SnapshotForKeys { .. }
                     | ViewRequest::Shards(_)

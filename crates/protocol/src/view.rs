@@ -155,6 +155,9 @@ pub enum ViewRequest {
     /// Answered by [`ViewResponse::Workers`]. A stream without columns answers it, too.
     #[doc(hidden)]
     Workers,
+    /// Answered by [`ViewResponse::Unmatched`].
+    #[doc(hidden)]
+    Unmatched(ViewId),
 }
 
 impl ViewRequest {
@@ -259,6 +262,9 @@ pub enum ViewResponse {
     /// What each node does for the stream, ordered by id.
     #[doc(hidden)]
     Workers(Vec<Worker>),
+    /// The kept events for which a view's copies of its joined tables have no partner, by pane.
+    #[doc(hidden)]
+    Unmatched(Vec<FailedEvents>),
 }
 
 /// Where some rows of a view are, as of a snapshot.

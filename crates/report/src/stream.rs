@@ -68,13 +68,15 @@ pub struct Stream {
     pub views: Option<Vec<View>>,
 }
 
-/// Backfills that have not ended.
+/// What keeps windows from being retired.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct RetirementHold {
-    /// The names of their publishers.
+    /// The publishers of the backfills that have not ended.
     pub publishers: Vec<String>,
     /// How long the hold lasts if they send nothing more, in milliseconds.
     pub left_ms: u64,
+    /// The views that have events without a partner, and whose joined tables have changed.
+    pub views: Vec<String>,
 }
 
 /// A materialized view.
@@ -272,7 +274,11 @@ impl Stream {
                 .lateness
                 .as_ref()
                 .and_then(|lateness| lateness.hold.clone())
-                .map(|hold| RetirementHold { publishers: hold.publishers, left_ms: hold.left_ms }),
+                .map(|hold| RetirementHold {
+                    publishers: hold.publishers,
+                    left_ms: hold.left_ms,
+                    views: hold.views,
+                }),
             views: None,
         }
     }

@@ -18,7 +18,7 @@ use crate::system::Known;
 use crate::tables::Table;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
-use crate::views::{gaps, late, requests};
+use crate::views::{copies, gaps, late, requests};
 use crate::{StatementContext, Transaction};
 use cortado_rights::Principal;
 
@@ -206,7 +206,7 @@ impl Sources {
             return Ok(None);
         }
         for (stream, snapshot) in &taken {
-            self.check_whole(stream.job(), snapshot, ranges)?;
+            self.check_whole(txn, stream.job(), snapshot, ranges).await?;
             self.set_cut(stream.job(), snapshot);
         }
         self.catalog
@@ -217,12 +217,26 @@ impl Sources {
     }
 
     /// Fails if a row that is read of a stream's views lacks an event. A `DELETE` from a view needs only the keys.
-    fn check_whole(&self, job: JobId, snapshot: &Snapshot, ranges: &Ranges) -> Result<(), Error> {
-        for (key, open) in self.views_of(job).filter(|(key, _)| !key.starts_with(KEYS_OF)) {
-            let Some(range) = ranges.keys(key) else { continue };
-            gaps::check_whole(self.name_of(key), open, snapshot, range).map_err(|error| {
-                if self.hides(key) { Error::coded(error.code(), HIDDEN_FAILURE) } else { error }
-            })?;
+    async fn check_whole(
+        &self,
+        txn: &mut Transaction,
+        job: JobId,
+        snapshot: &Snapshot,
+        ranges: &Ranges,
+    ) -> Result<(), Error> {
+        for (key, open) in self.views_of(job) {
+            let Some(range) = ranges.keys(key).filter(|_| !key.starts_with(KEYS_OF)) else {
+                continue;
+            };
+            let unmatched =
+                if snapshot.ended { None } else { copies::unmatched(txn, open).await? };
+            let name = self.name_of(key);
+            let whole = gaps::check_whole(name, open, snapshot, range);
+            whole.and(gaps::check_matched(name, &open.view, unmatched, range)).map_err(
+                |error| {
+                    if self.hides(key) { Error::coded(error.code(), HIDDEN_FAILURE) } else { error }
+                },
+            )?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! The materialized views of a cluster's streams: their names, their options, and how a query reads them.
 
 pub(crate) mod cache;
+pub(crate) mod copies;
 pub(crate) mod directory;
 pub(crate) mod gaps;
 pub(crate) mod keeping;

@@ -34,6 +34,8 @@ pub(crate) struct Added {
     pub(crate) run: Run,
     pub(crate) failed: Vec<(i64, u64, Lack)>,
     pub(crate) error: Option<String>,
+    pub(crate) failing_keys: BTreeSet<Option<u32>>,
+    pub(crate) unmatched: Vec<(i64, (u64, Lack))>,
 }
 
 /// Combines the [reports](crate::Report::rest) of the slots.
@@ -54,12 +56,15 @@ pub fn absorb(reports: &[Bytes], ids: &[ViewId]) -> Result<Absorbed, TreeError> 
             .for_each(|(pane, change)| *all.counts.entry(pane).or_default() += change);
         all.conflicts.extend(conflicts);
         all.displaced.extend(displaced);
-        for (id, FoldedView { failed, mut lacking, error, .. }) in ids.iter().zip(views) {
+        for (id, view) in ids.iter().zip(views) {
+            let FoldedView { failed, mut lacking, failing_keys, unmatched, error, .. } = view;
             let added = all.views.entry(*id).or_default();
             added.failed.extend(failed.into_iter().map(|(pane, events)| {
                 (pane, events, lacking.remove(&pane).unwrap_or_else(Lack::unknown))
             }));
             added.error = added.error.take().or(error);
+            added.failing_keys.extend(failing_keys);
+            added.unmatched.extend(unmatched);
         }
     }
     all.conflicts.sort_unstable();

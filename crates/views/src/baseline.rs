@@ -21,6 +21,7 @@ use crate::cursor::Cursor;
 use crate::digests::digest_of;
 use crate::error::TreeError;
 use crate::manifest::Manifest;
+use crate::marks::Marks;
 use crate::page::Readable;
 use crate::revisions::Label;
 use crate::rows::Rows;
@@ -43,6 +44,7 @@ pub struct Baseline {
     cut: Cut,
     progress: Progress,
     checkpoint_ms: i64,
+    marks: Marks,
 }
 
 impl Baseline {
@@ -52,8 +54,9 @@ impl Baseline {
     /// The baseline in the manifest of a checkpoint; `None` if the view is newer.
     #[must_use]
     pub fn of(manifest: &Manifest, view: ViewId, cut: Cut, checkpoint_ms: i64) -> Option<Self> {
-        let view = manifest.trees.get(&view)?.readable();
-        Some(Self { view, cut, progress: manifest.progress, checkpoint_ms })
+        let tree = manifest.trees.get(&view)?;
+        let (view, marks) = (tree.readable(), tree.marks.clone());
+        Some(Self { view, cut, progress: manifest.progress, checkpoint_ms, marks })
     }
 
     /// The numbers of the batches of a checkpoint. A later one has greater numbers, so a reader begins again there.
@@ -80,7 +83,7 @@ impl Baseline {
         let is_unread = |shard: &Slot| after.of(Self::EDGE).0 < self.batches_of(*shard).end;
         let shard = run::shards_of(&self.view.runs).iter().find(is_unread)?;
         let view = self.view.within(&KeyRange::all(), SlotSet::one(shard));
-        Some((shard, Self { view, cut: self.cut.clone(), ..*self }))
+        Some((shard, Self { view, cut: self.cut.clone(), marks: self.marks.clone(), ..*self }))
     }
 
     /// The next rows of that shard behind the cursor, which moves on.
@@ -119,7 +122,8 @@ impl Baseline {
             }
             number += 1;
         }
-        let json = label.json(view, &rows, &self.cut, self.progress.frontiers(view))?;
+        let json =
+            label.json(view, &rows, (&self.cut, &self.marks), self.progress.frontiers(view))?;
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut taken = 0;
         for (&row, json) in numbers.iter().zip(json) {

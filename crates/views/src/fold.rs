@@ -56,7 +56,7 @@ pub fn fold_views(
     }
 }
 
-/// The keys of the partial states of an answer, for the views in which no event has failed.
+/// The keys of the partial states of an answer, for the views in which no event has failed or lacks a partner.
 fn keys_of(
     folded: &Folded,
     views: &[&View],
@@ -64,7 +64,7 @@ fn keys_of(
 ) -> Result<KeysByView, TreeError> {
     let mut all = KeysByView::new();
     for ((id, view), of_view) in request.views.iter().zip(views).zip(&folded.views) {
-        if !of_view.failed.is_empty() {
+        if !of_view.failed.is_empty() || !of_view.unmatched.is_empty() {
             continue;
         }
         let keys = all.entry(*id).or_default();
@@ -301,6 +301,7 @@ impl Views<'_> {
         if self.decoder.is_empty() {
             return Ok(());
         }
+        let is_new = matches!(self.scope, Scope::New { .. });
         let ((chunk, misfits), adds) = (self.decoder.take_with_misfits(), effect == Effect::Adds);
         for at in 0..self.folders.len() {
             let counts_failures = self.counts_failures(at, effect);
@@ -317,25 +318,31 @@ impl Views<'_> {
             })?;
             partials.merge_if_grown(self.views[at])?;
             let (failed, error) = folder.take_failed();
-            if counts_failures {
-                let has_failed = !failed.is_empty();
-                failed
-                    .into_iter()
-                    .for_each(|(pane, events)| *of_view.failed.entry(pane).or_default() += events);
-                of_view.error = of_view.error.take().or(error);
-                let misfits = count_misfits(of_view, self.views[at], folder, &misfits);
-                if has_failed || !misfits.is_empty() {
-                    let (panes, all) = (chunk.panes(), 0..chunk.len());
-                    for event in all.filter(|event| folder.has_left_out(*event)).chain(misfits) {
-                        let key = folder.first_key_of(&chunk, event);
-                        let hash = key.and_then(|key| first_key.hash_of(&key));
-                        of_view
-                            .lacking
-                            .entry(panes[event])
-                            .or_default()
-                            .add(hash, self.contents[event]);
-                    }
+            let lost = lost_values(self.views[at], folder, &misfits);
+            let unmatched = Vec::from_iter(folder.unmatched().filter(|_| counts_failures));
+            if failed.is_empty() && lost.is_empty() && unmatched.is_empty() {
+                continue;
+            }
+            let panes = chunk.panes();
+            let key_of = |event| first_key.hash_of(&folder.first_key_of(&chunk, event)?);
+            let left_out = (0..chunk.len()).filter(|event| folder.has_left_out(*event));
+            for event in left_out.chain(lost.iter().map(|misfit| misfit.event)) {
+                let key = key_of(event);
+                of_view.failing_keys.extend(is_new.then_some(key));
+                if counts_failures {
+                    *of_view.failed.entry(panes[event]).or_default() += 1;
+                    of_view.lacking.entry(panes[event]).or_default().add(key, self.contents[event]);
                 }
+            }
+            for event in unmatched {
+                let (events, lack) = of_view.unmatched.entry(panes[event]).or_default();
+                *events += 1;
+                // Another digest than as a failed event, so that an acknowledgement holds for only one of the two.
+                lack.add(key_of(event), !self.contents[event]);
+            }
+            if counts_failures {
+                of_view.error =
+                    of_view.error.take().or(error).or_else(|| lost.first().copied().map(why_lost));
             }
         }
         self.contents.clear();
@@ -343,25 +350,21 @@ impl Views<'_> {
     }
 }
 
-/// Counts the events of the last chunk as failed that a view has folded without one of their values, and returns their numbers.
-fn count_misfits(
-    folded: &mut FoldedView,
+/// One misfit for each event of the last chunk that a view has folded without one of its values. These events fail, too.
+fn lost_values<'m, 'c>(
     view: &View,
     folder: &Folder<'_>,
-    misfits: &[Misfit<'_>],
-) -> Vec<usize> {
+    misfits: &'m [Misfit<'c>],
+) -> Vec<&'m Misfit<'c>> {
     let is_lost = |misfit: &&Misfit<'_>| {
         !folder.has_left_out(misfit.event)
             && view.inputs().iter().any(|input| input.name == misfit.column.name())
     };
     let by_event = misfits.chunk_by(|a, b| a.event == b.event);
-    let lost = Vec::from_iter(by_event.filter_map(|of_event| of_event.iter().find(is_lost)));
-    for Misfit { pane, column, .. } in &lost {
-        *folded.failed.entry(*pane).or_default() += 1;
-        folded.error.get_or_insert_with(|| {
-            let (name, ty) = (column.name(), column.spelling());
-            format!("a stored value of the added column '{name}' is no {ty}, and counts as null")
-        });
-    }
-    lost.iter().map(|misfit| misfit.event).collect()
+    by_event.filter_map(|of_event| of_event.iter().find(is_lost)).collect()
+}
+
+fn why_lost(Misfit { column, .. }: &Misfit<'_>) -> String {
+    let (name, ty) = (column.name(), column.spelling());
+    format!("a stored value of the added column '{name}' is no {ty}, and counts as null")
 }

@@ -13,7 +13,7 @@ use cortado_stream::{Conflict, Cut};
 use serde::{Deserialize, Serialize};
 
 use crate::error::TreeError;
-use crate::lack::Lacking;
+use crate::lack::{Lacking, Unmatched};
 use crate::shard::KeysByView;
 
 /// The request for a fold. Its answer depends on the request and the batches alone.
@@ -97,23 +97,28 @@ impl Folded {
     /// # Errors
     /// If the bytes are none.
     pub fn decode(answer: &[u8]) -> Result<Self, TreeError> {
-        let (mut folded, (statements, mut lacking)): (Self, Tail) =
+        let (mut folded, (statements, mut lacks)): (Self, Tail) =
             frame::with_optional_tail(answer)?;
         for (at, view) in folded.views.iter_mut().enumerate() {
-            view.lacking = lacking.remove(&at).unwrap_or_default();
+            (view.lacking, view.failing_keys, view.unmatched) =
+                lacks.remove(&at).unwrap_or_default();
         }
         Ok(Self { statements, ..folded })
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        let lacking = self.views.iter().map(|view| view.lacking.clone()).enumerate();
-        let lacking = lacking.filter(|(_, lacking)| !lacking.is_empty()).collect();
-        frame::to_postcard_with_tail::<_, Tail>(self, &(self.statements.clone(), lacking))
+        let lacks = self
+            .views
+            .iter()
+            .map(|view| (view.lacking.clone(), view.failing_keys.clone(), view.unmatched.clone()));
+        let lacks = lacks.enumerate().filter(|(_, lacks)| *lacks != Lacks::default()).collect();
+        frame::to_postcard_with_tail::<_, Tail>(self, &(self.statements.clone(), lacks))
     }
 }
 
 /// What follows the fields of a [`Folded`]. The views go by their places.
-type Tail = (StatementCounts, BTreeMap<usize, Lacking>);
+type Tail = (StatementCounts, BTreeMap<usize, Lacks>);
+type Lacks = (Lacking, BTreeSet<Option<u32>>, Unmatched);
 
 /// What SQL statements have done to the events of a stream, or a change of that.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +167,12 @@ pub struct FoldedView {
     /// The rows that lack them. They travel in the tail of a [`Folded`].
     #[serde(skip)]
     pub lacking: Lacking,
+    /// The first keys of the new events that fail, also of those that do not count. They travel in the tail, too.
+    #[serde(skip)]
+    pub failing_keys: BTreeSet<Option<u32>>,
+    /// They travel in the tail, too.
+    #[serde(skip)]
+    pub unmatched: Unmatched,
     /// Why it fails for one of them.
     pub error: Option<String>,
 }

@@ -1,11 +1,16 @@
 //! Which events a view leaves out in a pane, and which rows lack them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
+use cortado_protocol::view::FailedEvents;
 use serde::{Deserialize, Serialize};
 
 /// By the start of a pane. A pane with failed events and no entry may lack any key.
 pub type Lacking = BTreeMap<i64, Lack>;
+
+/// The events for which a joined table has no partner, and their number, by the start of a pane.
+pub type Unmatched = BTreeMap<i64, (u64, Lack)>;
 
 /// What is known of some failed events, beside their number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +31,12 @@ impl Lack {
     pub(crate) fn add(&mut self, key: Option<u32>, content: u64) {
         self.keys.insert(key);
         self.digest = self.digest.wrapping_add(content);
+    }
+
+    /// What queries are told of so many such events.
+    pub(crate) fn described(&self, times: Range<i64>, events: u64) -> FailedEvents {
+        let keys = self.keys.iter().copied().collect();
+        FailedEvents { times, events, keys, digest: self.digest, is_acknowledged: false }
     }
 
     /// Adds other events. Beyond `most_keys`, any row may lack one.

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use cortado_engine::view::Lineage;
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::stream::LateTimes;
-use cortado_protocol::view::{BatchSet, Succession, ViewId, ViewStatus};
+use cortado_protocol::view::{BatchSet, FailedEvents, Succession, ViewId, ViewStatus};
 use cortado_protocol::{Coverage, frame};
 use cortado_stream::{Compressed, Cut, StreamPlan, batch_set, start_of};
 use serde::{Deserialize, Serialize};
@@ -140,8 +140,10 @@ impl Manifest {
         let repaired = self.refolds.front().and_then(|repair| repair.keys.clone());
         let v25 =
             FieldsV25 { v24, lineages, shards: self.shards, sharded: sharded.collect(), repaired };
-        let lacking = self.trees.iter().filter(|(_, tree)| !tree.lacking.is_empty());
-        let lacking = lacking.map(|(view, tree)| (*view, tree.lacking.clone())).collect();
+        let lacking = self.trees.iter().map(|(view, tree)| {
+            (*view, (tree.lacking.clone(), tree.unmatched.clone(), tree.marks.clone()))
+        });
+        let lacking = lacking.filter(|(_, lacks)| *lacks != Default::default()).collect();
         let (conflicts, epochs) = (self.conflicts.clone(), self.epochs.clone());
         Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking, conflicts, epochs })))
     }
@@ -159,7 +161,7 @@ impl Manifest {
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
             tree.history = histories.remove(view).unwrap_or_default();
-            tree.lacking = lacking.remove(view).unwrap_or_default();
+            (tree.lacking, tree.unmatched, tree.marks) = lacking.remove(view).unwrap_or_default();
             tree.lineage = lineages.remove(view).unwrap_or_default();
             let (sharding, runs) = sharded.remove(view).unwrap_or_default();
             tree.sharding = sharding;
@@ -303,7 +305,7 @@ impl Manifest {
 
     fn add_runs(&mut self, mut absorbed: Absorbed) {
         for (view, tree) in &mut self.trees {
-            tree.add(absorbed.views.remove(view).unwrap_or_default());
+            tree.add(absorbed.views.remove(view).unwrap_or_default(), self.progress.stamp + 1);
         }
     }
 
@@ -381,6 +383,31 @@ impl Manifest {
         Aging { coarse_before_ms, coarse_ms, retired_ms, ..Aging::default() }
     }
 
+    /// Marks the published rows that lack an event, in the views that are exact.
+    pub fn update_marks(
+        &mut self,
+        pane_ms: i64,
+        is_acknowledged: impl Fn(ViewId, &FailedEvents) -> bool,
+    ) {
+        let has_any =
+            |tree: &Tree| !tree.marks.is_empty() || tree.failed.values().any(|events| *events > 0);
+        let views = self.trees.iter().filter(|(view, tree)| has_any(tree) && self.is_exact(**view));
+        for view in Vec::from_iter(views.map(|(view, _)| *view)) {
+            let Some(tree) = self.trees.get_mut(&view) else { continue };
+            let mut failed = tree.failed_events(pane_ms, self.progress.final_ms);
+            failed
+                .iter_mut()
+                .for_each(|failed| failed.is_acknowledged = is_acknowledged(view, failed));
+            tree.marks.update(&failed, self.progress.stamp + 1);
+        }
+    }
+
+    /// Whether marks have changed since the last sweep. Only an exact view can publish them.
+    #[must_use]
+    pub fn has_unpublished_marks(&self) -> bool {
+        self.trees.values().any(|tree| tree.marks.stamp() > tree.published.stamp)
+    }
+
     /// A step of a sweep is published. Its hosts keep the digests under a name.
     pub fn swept(&mut self, view: ViewId, steps: Vec<Swept>, name: u64) {
         let id = self.next_stamp();
@@ -447,7 +474,8 @@ impl Manifest {
             (self.trees[&heritage.old].clone(), self.aging(plan), self.next_stamp());
         let Some(new) = self.trees.get_mut(&view) else { return };
         if heritage.is_whole {
-            (new.runs, new.compactions, new.failed, new.lacking) = Default::default();
+            (new.runs, new.compactions, new.failed, new.lacking, new.unmatched) =
+                Default::default();
         }
         new.inherit_failures(&old, |pane| heritage.is_whole || pane < aging.retired_ms);
         (new.from_ms, new.expired_ms, new.error) =

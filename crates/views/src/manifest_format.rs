@@ -13,7 +13,8 @@ use cortado_protocol::view::ViewId;
 use serde::{Deserialize, Serialize};
 
 use crate::folded::StatementCounts;
-use crate::lack::Lacking;
+use crate::lack::{Lacking, Unmatched};
+use crate::marks::Marks;
 use crate::run::Run;
 use crate::shard::{KeysByView, Sharding};
 use crate::tree::History;
@@ -56,7 +57,7 @@ pub(crate) struct FieldsV25 {
 pub(crate) struct FieldsV26 {
     pub(crate) v25: FieldsV25,
     /// Of the views that have some.
-    pub(crate) lacking: BTreeMap<ViewId, Lacking>,
+    pub(crate) lacking: BTreeMap<ViewId, (Lacking, Unmatched, Marks)>,
     /// See [`Manifest::conflicts`](crate::Manifest::conflicts).
     pub(crate) conflicts: LateTimes,
     /// See [`Manifest::epochs`](crate::Manifest::epochs).
@@ -113,7 +114,9 @@ mod tests {
         let encode = |forgettings, views: &[ViewId], failing: &[ViewId]| {
             let v24 = FieldsV24 { forgettings, ..FieldsV24::default() };
             let lineages = views.iter().map(|view| (*view, Lineage::default())).collect();
-            let lacking = failing.iter().map(|view| (*view, [(0, Lack::unknown())].into()));
+            let lacking = failing.iter().map(|view| {
+                (*view, ([(0, Lack::unknown())].into(), Unmatched::new(), Marks::default()))
+            });
             let v25 = FieldsV25 { v24, lineages, ..FieldsV25::default() };
             frame::to_postcard(&Format::oldest_for(FieldsV26 {
                 v25,

@@ -10,7 +10,7 @@
 //!
 //! Revisions stay below 2^53, which JSON readers keep exact, for two centuries.
 
-use cortado_engine::view::{View, needs_escapes};
+use cortado_engine::view::{LACKS_EVENT, View, needs_escapes};
 use cortado_protocol::JobId;
 use cortado_protocol::backup::Jumps;
 use cortado_protocol::view::ViewId;
@@ -18,6 +18,7 @@ use cortado_stream::{Cut, with_keys};
 use serde_json::json;
 
 use crate::error::TreeError;
+use crate::marks::Marks;
 use crate::rows::Rows;
 
 /// The states of a row, in their order. A row may change its state without a new batch.
@@ -78,10 +79,10 @@ impl Label<'_> {
         self,
         view: &View,
         rows: &Rows<'_>,
-        cut: &Cut,
+        (cut, marks): (&Cut, &Marks),
         frontiers: [i128; 2],
     ) -> Result<Vec<String>, TreeError> {
-        self.json_with(self.revision(cut.batches()).., view, rows, cut, frontiers)
+        self.json_with(self.revision(cut.batches()).., view, rows, (cut, marks), frontiers)
     }
 
     /// The same, with a revision above all rows of this view and below those of a successor.
@@ -94,7 +95,13 @@ impl Label<'_> {
         frontiers: [i128; 2],
     ) -> Result<Vec<String>, TreeError> {
         let first = Label { ids: (self.ids.0, successor), ..self }.revision(cut.batches());
-        self.json_with(std::iter::repeat(first.saturating_sub(1)), view, rows, cut, frontiers)
+        self.json_with(
+            std::iter::repeat(first.saturating_sub(1)),
+            view,
+            rows,
+            (cut, &Marks::default()),
+            frontiers,
+        )
     }
 
     /// `revisions` has one for each of the [`STATES`].
@@ -103,23 +110,31 @@ impl Label<'_> {
         revisions: impl Iterator<Item = u64>,
         view: &View,
         rows: &Rows<'_>,
-        cut: &Cut,
+        (cut, marks): (&Cut, &Marks),
         frontiers: [i128; 2],
     ) -> Result<Vec<String>, TreeError> {
         let (groups, cut) = (rows.all(), cut.hash_text());
         let end = |(state, revision)| {
-            format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#)
+            [&*cut, ""]
+                .map(|cut| format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#))
         };
         let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
         let (mut json, mut key) = (Vec::with_capacity(groups.len()), String::new());
-        view.first_json_rows(&groups, JSON_BYTES, &mut |at, values, members| {
-            key = row_key_in(std::mem::take(&mut key), self.name, values);
-            let end = &ends[state_of(frontiers, View::window_of(groups[at].0))];
-            json.push(match needs_escapes(&key) {
-                true => ["{", members, r#","key":"#, &json!(key).to_string(), end].concat(),
-                false => ["{", members, r#","key":""#, &key, "\"", end].concat(),
-            });
-        })?;
+        view.first_json_rows(
+            &groups,
+            JSON_BYTES,
+            &marks.test(view),
+            &mut |at, values, members| {
+                key = row_key_in(std::mem::take(&mut key), self.name, values);
+                let is_marked = members.ends_with(&LACKS_EVENT[1..]);
+                let end = &ends[state_of(frontiers, View::window_of(groups[at].0))]
+                    [usize::from(is_marked)];
+                json.push(match needs_escapes(&key) {
+                    true => ["{", members, r#","key":"#, &json!(key).to_string(), end].concat(),
+                    false => ["{", members, r#","key":""#, &key, "\"", end].concat(),
+                });
+            },
+        )?;
         Ok(json)
     }
 }

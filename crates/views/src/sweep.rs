@@ -10,6 +10,7 @@ use crate::block::Record;
 use crate::cursor::Cursor;
 use crate::digests::{DIGESTS, Digests, Owed, digest_of};
 use crate::error::TreeError;
+use crate::marks::Marks;
 use crate::revisions::{Label, state_of};
 use crate::rows::Rows;
 use crate::run::{self, Addition, NewSegments, Reading, Run, RunWriter};
@@ -65,6 +66,7 @@ pub struct Sweep {
     pub(crate) next_shown: Option<u64>,
     /// If it is a *farewell*, which publishes all keys as deleted: the view that is about to take this one's place.
     pub successor: Option<ViewId>,
+    pub(crate) marks: Marks,
 }
 
 /// What a host has done in a step.
@@ -95,7 +97,7 @@ impl Sweep {
     #[must_use]
     pub fn within(&self, shards: SlotSet) -> Self {
         let (runs, remaining) = (run::within(&self.runs, shards), self.remaining.within(shards));
-        Self { runs, remaining, cut: self.cut.clone(), ..*self }
+        Self { runs, remaining, cut: self.cut.clone(), marks: self.marks.clone(), ..*self }
     }
 
     /// The runs with keys that may have changed, and the others.
@@ -103,8 +105,9 @@ impl Sweep {
         let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
         let passed = before.into_iter().zip(now).filter(|(from, to)| from < to);
         let passed: Vec<_> = passed.map(|(from, to)| (from as i64, (to - 1) as i64)).collect();
+        let needs_all = self.digests.owed > Owed::Changes || self.marks.stamp() > self.since.stamp;
         self.runs.iter().partition(|run| {
-            self.digests.owed > Owed::Changes
+            needs_all
                 || !run.has_digests()
                     && (run.bounds.stamp > self.since.stamp
                         || passed.iter().any(|windows| run.bounds.meets(*windows)))
@@ -163,8 +166,10 @@ impl Sweep {
             && scan.next(&mut group)?
         {
             let window = View::window_of(&group.key);
-            let is_changed =
-                owed == Owed::Rows || group.parts.iter().any(|part| part.stamp > self.since.stamp);
+            let marked = self.marks.stamp_of(view, &group.key);
+            let is_newer =
+                |group: &Group, at| marked > at || group.parts.iter().any(|part| part.stamp > at);
+            let is_changed = owed == Owed::Rows || is_newer(&group, self.since.stamp);
             let is_passed = group.has_state() && state_of(before, window) != state_of(now, window);
             if (is_changed || is_passed || owed == Owed::Digests) && window >= kept {
                 for cursor in
@@ -178,8 +183,7 @@ impl Sweep {
                     group.parts.clear();
                 }
                 rows.push(&group)?;
-                let is_doubted = are_doubted
-                    || shown.is_some_and(|at| group.parts.iter().any(|part| part.stamp > at));
+                let is_doubted = are_doubted || shown.is_some_and(|at| is_newer(&group, at));
                 let (_, digest) = group.digest.take().unwrap_or_default();
                 known.push((is_changed || is_passed, is_doubted, digest));
             }
@@ -189,7 +193,7 @@ impl Sweep {
         harvest.row_bytes += rows.bytes();
         let json = match self.successor {
             Some(successor) => label.json_before(successor, view, &rows, &self.cut, now)?,
-            None => label.json(view, &rows, &self.cut, now)?,
+            None => label.json(view, &rows, (&self.cut, &self.marks), now)?,
         };
         let all = rows.all();
         let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);

@@ -11,7 +11,8 @@ use crate::absorb::Added;
 use crate::compaction::{Aging, Compaction, RETIRED};
 use crate::digests::{Digests, Owed};
 use crate::error::TreeError;
-use crate::lack::{Lack, Lacking};
+use crate::lack::{Lack, Lacking, Unmatched};
+use crate::marks::Marks;
 use crate::page::Readable;
 use crate::run::{self, Address, Run, Void};
 use crate::shard::{KeySet, Remaining, Sharding};
@@ -44,6 +45,12 @@ pub struct Tree {
     /// Which ones they are. It is stored in [`FieldsV26`](super::manifest_format::FieldsV26).
     #[serde(skip)]
     pub(crate) lacking: Lacking,
+    /// Of the kept panes. They are stored there, too.
+    #[serde(skip)]
+    pub(crate) unmatched: Unmatched,
+    /// They are stored there, too.
+    #[serde(skip)]
+    pub(crate) marks: Marks,
     /// Earlier events were retired when the view was created.
     pub(crate) from_ms: Option<i64>,
     /// How much longer than the events its windows are kept, in milliseconds.
@@ -145,7 +152,7 @@ impl Tree {
     /// A checkpoint with this stamp has it, and new readers begin with that.
     pub(crate) fn checkpoint(&mut self, stamp: u64) {
         self.history.succession.iter_mut().for_each(|(_, stage)| *stage = Stage::Saved);
-        let changed = self.states().map(|run| run.bounds.stamp).max();
+        let changed = self.states().map(|run| run.bounds.stamp).chain([self.marks.stamp()]).max();
         if self.history.digests.are_kept && changed > Some(self.published.stamp) {
             self.history.digests.shown.get_or_insert(stamp);
             if let Some(sweep) =
@@ -174,7 +181,17 @@ impl Tree {
         self.runs.len() >= CROWDED && !self.compactions.is_empty()
     }
 
-    pub(crate) fn add(&mut self, Added { run, failed, error }: Added) {
+    /// Takes in a fold. The next sweep has at least this stamp.
+    pub(crate) fn add(&mut self, added: Added, stamp: u64) {
+        let Added { run, failed, error, failing_keys, unmatched } = added;
+        // Another coordinator may have marked the rows of an event that does not count here.
+        self.marks.touch(failing_keys, stamp);
+        for (pane, (events, lack)) in unmatched {
+            let (known, mut all) = self.unmatched.remove(&pane).unwrap_or_default();
+            let others: usize = self.unmatched.values().map(|(_, lack)| lack.keys.len()).sum();
+            all.join(lack, LACKING.saturating_sub(others));
+            self.unmatched.insert(pane, (known + events, all));
+        }
         self.runs.extend(Some(run).filter(Run::is_resident));
         failed.into_iter().for_each(|(pane, events, lack)| self.add_failures(pane, events, lack));
         self.error = error.or(self.error.take());
@@ -197,14 +214,19 @@ impl Tree {
     /// The events that it leaves out. Those before `retired_ms` are one group.
     #[must_use]
     pub fn failed_events(&self, pane_ms: i64, retired_ms: i64) -> Vec<FailedEvents> {
-        let of_pane = |(&pane, &events): (&i64, &u64)| FailedEvents {
-            times: pane..if pane == RETIRED { retired_ms } else { pane.saturating_add(pane_ms) },
-            events,
-            keys: self.lacking.get(&pane).and_then(|lack| lack.keys.iter().copied().collect()),
-            digest: self.lacking.get(&pane).map_or(0, |lack| lack.digest),
-            is_acknowledged: false,
+        let of_pane = |(&pane, &events): (&i64, &u64)| {
+            let end = if pane == RETIRED { retired_ms } else { pane.saturating_add(pane_ms) };
+            self.lacking.get(&pane).unwrap_or(&Lack::unknown()).described(pane..end, events)
         };
         self.failed.iter().filter(|(_, events)| **events > 0).map(of_pane).collect()
+    }
+
+    /// The kept events for which a joined table has no partner.
+    pub fn unmatched_events(&self, pane_ms: i64) -> impl Iterator<Item = FailedEvents> {
+        let all = self.unmatched.iter();
+        all.map(move |(&pane, (events, lack))| {
+            lack.described(pane..pane.saturating_add(pane_ms), *events)
+        })
     }
 
     /// Takes over the failures that another view has in some panes.
@@ -214,6 +236,9 @@ impl Tree {
             self.lacking.remove(pane);
             self.lacking.extend(old.lacking.get(pane).map(|lack| (*pane, lack.clone())));
         }
+        let unmatched = old.unmatched.iter().filter(|(pane, _)| is_wanted(**pane));
+        self.unmatched.extend(unmatched.map(|(pane, events)| (*pane, events.clone())));
+        self.marks.inherit(&old.marks, is_wanted);
     }
 
     /// Some panes are folded again. Only a fold of all their keys counts their failures again.
@@ -224,6 +249,7 @@ impl Tree {
             .for_each(|run| run.void(void));
         self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
         self.failed.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
+        self.unmatched.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
         self.lacking.retain(|pane, _| self.failed.contains_key(pane));
         self.error.take_if(|_| self.failed.values().all(|events| *events == 0));
     }
@@ -232,6 +258,7 @@ impl Tree {
     pub(crate) fn retire(&mut self, retired_ms: i64, aged_ms: i64) {
         self.expired_ms =
             self.expired_ms.max(Some(aged_ms.min(retired_ms).saturating_sub(self.outlives_ms)));
+        self.unmatched = self.unmatched.split_off(&retired_ms);
         let retired = Vec::from_iter(self.failed.extract_if(..retired_ms, |_, _| true));
         self.failed.insert(RETIRED, 0);
         for (pane, events) in retired {
@@ -337,6 +364,7 @@ impl Tree {
         let has_passed = now.closed_ms > closed_ms.max(final_ms) || now.final_ms > final_ms;
         self.history.digests.owed > Owed::Changes
             || self.history.digests.shown.is_some()
+            || self.marks.stamp() > stamp
             || self.states().any(|run| has_passed || run.bounds.stamp > stamp)
     }
 
@@ -359,6 +387,7 @@ impl Tree {
             digests: self.history.digests,
             next_shown: None,
             successor: None,
+            marks: self.marks.clone(),
         };
         sweep.remaining = Remaining::all_of(run::shards_of(sweep.changed_runs(view).0));
         self.sweep = Some(sweep);

@@ -13,7 +13,7 @@ pub struct ViewRow<'r> {
     pub key: String,
     /// Its revision.
     pub revision: u64,
-    /// The hash of its cut.
+    /// The hash of its cut. It is empty if the row lacks an event, and so has an error in place of its aggregates.
     pub cut: String,
     /// `open`, `closed` or `final`.
     pub state: String,

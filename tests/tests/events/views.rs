@@ -97,7 +97,8 @@ fn rows_of_views_are_checked_and_traced_after_a_displacement_and_a_killed_coordi
         "--out",
         &out,
     ];
-    assert_eq!(checked(&cluster, &replay), json!({ "hourly": [1, 0], "rests": [1, 0] }));
+    // The row of `rests` lacks an event, and so has no sum to compare.
+    assert_eq!(checked(&cluster, &replay), json!({ "hourly": [1, 0], "rests": [0, 1] }));
     assert!(std::fs::read_to_string(out).unwrap().contains(TWICE));
 
     let audit = cluster.json(&["events", "audit", "--out", &path_text(&cluster.path("audit.db"))]);

@@ -16,12 +16,16 @@ use super::shape;
 const OF_ONE_RUN: [&str; 4] = ["job", "bytes", "loads", "error"];
 
 /// The upgrade steps of the changelog, as they change the last release's statements. With them, all results stay.
-const UPGRADE_STEPS: [(&str, &str); 5] = [
+const UPGRADE_STEPS: [(&str, &str); 6] = [
     ("AS (data.tokens)", "AS (data.tokens) NULL"),
     ("AS (data.fee)", "AS (data.fee) NULL"),
     ("AS (data.seconds)", "AS (data.seconds) NULL"),
     (r#"AS (data."a.b")"#, r#"AS (data."a.b") NULL"#),
     ("VIEW spent AS", "VIEW spent WITH (tables = 'frozen') AS"),
+    (
+        "0.0001 WHERE model = 'large'",
+        "0.0001 WHERE model = 'large'; ALTER MATERIALIZED VIEW spent ACKNOWLEDGE WARNINGS",
+    ),
 ];
 
 /// Runs all scripts of a folder.

@@ -1,7 +1,9 @@
 //! With the defaults, what does not count is an error, and no short sum.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, wait_for};
 
 use super::meter::Meter;
 
@@ -14,6 +16,7 @@ tests::share_cluster!(
         a_post_is_too_late_by_a_retention_that_was_added,
         sql_reads_each_open_dead_letter_once,
         only_the_rows_that_lack_an_event_fail,
+        a_follower_gets_an_error_in_place_of_a_short_sum,
         a_join_at_the_reading_has_new_customers_and_is_a_look_up
     ]
 );
@@ -124,6 +127,37 @@ fn only_the_rows_that_lack_an_event_fail(cluster: Cluster) {
     meter.csv("DELETE FROM usage WHERE id = 'd'");
     meter.post(&[event("e", 1, "acme", 0)]);
     meter.sql("FROM shares").run().exits(2, &["would lack events"]);
+}
+
+fn a_follower_gets_an_error_in_place_of_a_short_sum(cluster: Cluster) {
+    let meter = Meter::on(cluster, &[USAGE, SHARES]);
+    let await_held = |expected: [Option<u64>; 3]| {
+        wait_for(&format!("the shares {expected:?}"), 60, || {
+            let tail = meter.events(&["tail", "shares", "--no-follow"]).stdout;
+            let mut rows = Vec::from_iter(tail.lines().map(|row| row.parse::<Value>().unwrap()));
+            rows.sort_by_key(|row| {
+                (row["revision"].as_u64(), row["cut"].as_str().map(str::to_owned))
+            });
+            let held = BTreeMap::from_iter(rows.iter().map(|row| (row["key"].as_str(), row)));
+            assert!(
+                rows.iter().all(|row| row["error"].is_string() != row["share"].is_number()),
+                "{tail}"
+            );
+            held.values().map(|row| row["share"].as_u64()).eq(expected).then_some(())
+        });
+    };
+    meter.post(&[event("a", 1, "acme", 10), event("b", 1, "zeta", 4), event("c", 2, "acme", 5)]);
+    await_held([Some(10), Some(25), Some(20)]);
+    meter.post(&[event("d", 1, "acme", 0)]);
+    await_held([None, Some(25), Some(20)]);
+    meter.events(&["check"]);
+    meter.csv("DELETE FROM usage WHERE id = 'd'");
+    await_held([Some(10), Some(25), Some(20)]);
+
+    meter.post(&[event("e", 2, "acme", 0), event("f", 2, "acme", 50)]);
+    await_held([Some(10), Some(25), None]);
+    meter.csv("ALTER MATERIALIZED VIEW shares ACKNOWLEDGE WARNINGS");
+    await_held([Some(10), Some(25), Some(22)]);
 }
 
 fn a_join_at_the_reading_has_new_customers_and_is_a_look_up(cluster: Cluster) {

@@ -27,7 +27,7 @@ fn a_view_warns_while_its_table_differs_from_its_copy(cluster: Cluster) {
         |rate: u32| format!("CREATE TABLE rates AS SELECT 'acme' AS subject, {rate} AS rate");
     let view = "CREATE MATERIALIZED VIEW cost WITH (tables = 'frozen') AS SELECT sum(tokens * rate) AS cost FROM usage JOIN rates USING (subject)";
     let mut meter = Meter::on(cluster, &[&usage("retention = '90d'"), &table(2), view]);
-    meter.post(&[prompt(1, "11-05T10:00", "acme", 1), prompt(2, "11-05T10:00", "birch", 100)]);
+    meter.post(&[prompt(1, "11-05T10:00", "acme", 1)]);
     meter.token = meter.cluster.token("page", "reader");
     for (statement, warning) in [
         ("INSERT INTO rates SELECT * FROM rates WHERE rate < 0", None),

@@ -62,6 +62,11 @@ impl Streams {
                 let (late, views) = self.running(log, job)?.gaps(log.stream())?;
                 now(response(ViewResponse::Gaps { late, views }))
             }
+            ViewRequest::Unmatched(view) => {
+                views.get(view).ok_or_else(no_view)?;
+                let events = self.running(log, job)?.unmatched(log.stream(), view)?;
+                now(response(ViewResponse::Unmatched(events)))
+            }
             ViewRequest::Acknowledge(gaps) => {
                 let entry = self.running(log, job)?.acknowledge(log.stream(), gaps)?;
                 Answer::Record(entry.into())

@@ -40,7 +40,11 @@ impl State {
             }
         }
         let left_ms = longest.as_millis() as u64;
-        (!names.is_empty()).then(|| RetirementHold { publishers: Vec::from_iter(names), left_ms })
+        (!names.is_empty()).then(|| RetirementHold {
+            publishers: Vec::from_iter(names),
+            left_ms,
+            views: Vec::new(),
+        })
     }
 
     /// Forgets which windows the next retirement waits for. A backfill adds others.

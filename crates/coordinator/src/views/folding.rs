@@ -79,6 +79,7 @@ impl Maintenance<'_> {
             || self.is_hurried()
             || self.live.manifest.is_filling()
             || self.live.manifest.has_outgrown_branch()
+            || self.live.manifest.has_unpublished_marks()
             || self.live.manifest.trees.values().any(|tree| tree.succession().is_some())
     }
 

@@ -126,6 +126,9 @@ impl Stream {
         if let Some(live) = &mut self.state.views.live {
             let mut manifest = live.manifest.clone();
             manifest.epochs = epochs;
+            manifest.update_marks(self.plan.pane_ms(), |view, failed| {
+                log.views.has_accepted(view, failed)
+            });
             // A retirement may have begun before the stream lost its retention. It shortens the life of no view.
             let retention_ms = self.plan.retention_ms().unwrap_or(FOREVER_MS);
             let aged_ms =

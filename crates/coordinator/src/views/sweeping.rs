@@ -31,6 +31,9 @@ impl Maintenance<'_> {
         let least = if live.is_ending { &state.cut() } else { &state.views.published };
         let is_torn = state.is_torn(&live.manifest.cut);
         live.manifest.trees.values_mut().for_each(Tree::keep_digests);
+        live.manifest.update_marks(self.stream.plan.pane_ms(), |view, failed| {
+            self.log.views.has_accepted(view, failed)
+        });
         for (view, successor) in views {
             let progress = live.progress();
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);

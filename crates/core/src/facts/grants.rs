@@ -61,7 +61,8 @@ impl<'r> Need<'r> {
                 ViewRequest::List
                 | ViewRequest::Options(_)
                 | ViewRequest::Current(_)
-                | ViewRequest::Gaps,
+                | ViewRequest::Gaps
+                | ViewRequest::Unmatched(_),
             ) => Self::Read,
             StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher) => {
                 Self::to_publish(publisher.edge())

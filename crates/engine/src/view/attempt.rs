@@ -33,6 +33,10 @@ pub(super) struct Attempt<'v> {
     pub(super) failed: Vec<bool>,
     /// Why the first one has.
     pub(super) error: Option<String>,
+    /// By number, whether a join has found no partner for an event.
+    pub(super) unmatched: Vec<bool>,
+    /// Those rows of the last chunk that a join has taken.
+    unmatched_rows: Vec<u32>,
     /// Bytes of the texts that this run has computed.
     computed: usize,
 }
@@ -62,6 +66,8 @@ impl<'v> Attempt<'v> {
             probers: BTreeMap::new(),
             failed: Vec::new(),
             error: None,
+            unmatched: Vec::new(),
+            unmatched_rows: Vec::new(),
             computed: 0,
         }
     }
@@ -133,6 +139,10 @@ impl<'v> Attempt<'v> {
             let chunk = self.survivors(chunk, before);
             match self.within(does, &chunk, FAN_OUT * chunk.rows) {
                 Ok(Some(chunks)) => {
+                    let events = chunk.vectors[before].plain().unwrap_or_default();
+                    for row in &self.unmatched_rows {
+                        self.unmatched[events[*row as usize] as usize] = true;
+                    }
                     for chunk in chunks {
                         for event in numbers(&chunk, behind) {
                             counts[event] += 1;
@@ -192,6 +202,7 @@ impl<'v> Attempt<'v> {
 
     fn apply(&mut self, does: &Does, chunk: &Chunk, emit: Emit<'_>) -> Result<(), FinalError> {
         let lost = || FinalError::Spec(lost_column().message);
+        self.unmatched_rows.clear();
         match does {
             _ if chunk.rows == 0 => Ok(()),
             Does::Pick(_, kept) => emit(chunk.pick(kept)),
@@ -205,11 +216,15 @@ impl<'v> Attempt<'v> {
                     .sum::<usize>();
                 if self.computed > COMPUTED_BYTES { Err(too_long()) } else { emit(chunk) }
             }),
-            Does::BroadcastJoin { built: (_, exchange), .. } => self
-                .probers
-                .get_mut(exchange)
-                .ok_or_else(lost)?
-                .join(chunk.clone(), &Space::unlimited(), emit),
+            Does::BroadcastJoin { built: (_, exchange), .. } => {
+                let prober = self.probers.get_mut(exchange).ok_or_else(lost)?;
+                let rows =
+                    prober.join_and_find_unmatched(chunk.clone(), &Space::unlimited(), emit)?;
+                if self.definition.copies().next().is_some() {
+                    self.unmatched_rows = rows;
+                }
+                Ok(())
+            }
             _ => Err(lost()),
         }
     }

@@ -94,6 +94,12 @@ impl<'v> Folder<'v> {
         self.attempt.failed.get(event) == Some(&true)
     }
 
+    /// The other events of the last [`Folder::add`] for which a joined table has no partner.
+    pub fn unmatched(&self) -> impl Iterator<Item = usize> {
+        let all = self.attempt.unmatched.iter().enumerate();
+        all.filter(|(event, lacks)| **lacks && !self.has_left_out(*event)).map(|(event, _)| event)
+    }
+
     /// The encoded first key of the rows of an event, if that is known without computing anything.
     #[must_use]
     pub fn first_key_of(&self, events: &EventChunk, event: usize) -> Option<Vec<u8>> {
@@ -127,6 +133,9 @@ impl<'v> Folder<'v> {
         let mut numbered = events.pick(&self.plan.inputs)?;
         numbered.vectors.push(Rc::new(Vector::numbers((0..numbered.rows as i64).collect())));
         self.attempt.failed = vec![false; numbered.rows];
+        if !self.attempt.probers.is_empty() {
+            self.attempt.unmatched = vec![false; numbered.rows];
+        }
         let at_once = if self.attempt.probers.is_empty() { CHUNK_ROWS } else { JOINED_EVENTS };
         numbered.emit_by(at_once, &mut |events| self.run(&events, visit))
     }

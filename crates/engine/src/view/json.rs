@@ -16,6 +16,10 @@ const SAFE_DIGITS: usize = 15;
 /// Rows that are finished together. If one fails, each of them is finished alone.
 const RUN: usize = 256;
 
+/// How the members of a row end that lacks an event.
+pub const LACKS_EVENT: &str =
+    ",\"error\":\"the row lacks an event for which the query fails: see SHOW VIEWS\"";
+
 /// Takes the place of a row among those that were given, the values of its keys, and its members without braces.
 pub type EmitRow<'e> = &'e mut dyn FnMut(usize, &[String], &str);
 
@@ -40,9 +44,8 @@ pub fn needs_escapes(text: &str) -> bool {
 }
 
 impl View {
-    /// Emits the row of each key and state, in their order. A row with an empty state, or one that `HAVING` hides, has only its keys and
-    ///
-    /// `"deleted":true`; one whose expressions fail has its keys and `"error"`.
+    /// Emits the row of each key and state, in their order. A row with an empty state, or one that `HAVING` hides, has only
+    /// its keys and `"deleted":true`; one whose expressions fail has its keys and `"error"`.
     ///
     /// The values of the keys come in the order of the columns. Null is `\N`, and a text that begins with a backslash
     /// gets another one.
@@ -54,11 +57,11 @@ impl View {
         groups: &[(&[u8], &[u8])],
         emit: EmitRow<'_>,
     ) -> Result<(), FinalError> {
-        self.first_json_rows(groups, usize::MAX, emit)
+        self.first_json_rows(groups, usize::MAX, &|_| false, emit)
     }
 
     /// Like [`View::json_rows`], but it may stop once the rows have so many bytes. Expressions can make rows far longer
-    /// than their states.
+    /// than their states. A row for whose key `lacks_event` holds ends with [`LACKS_EVENT`] in place of its aggregates.
     ///
     /// # Errors
     /// If the bytes are not of this view.
@@ -66,6 +69,7 @@ impl View {
         &self,
         groups: &[(&[u8], &[u8])],
         bytes: usize,
+        lacks_event: &dyn Fn(&[u8]) -> bool,
         emit: EmitRow<'_>,
     ) -> Result<(), FinalError> {
         let keys = self.key_columns();
@@ -83,6 +87,7 @@ impl View {
             line: String::new(),
             written: 0,
             bytes_left: bytes,
+            lacks_event,
             emit,
         };
         groups.chunks(RUN).try_for_each(|groups| writer.rows(groups))
@@ -106,6 +111,7 @@ struct Writer<'w> {
     line: String,
     written: usize,
     bytes_left: usize,
+    lacks_event: &'w dyn Fn(&[u8]) -> bool,
     emit: EmitRow<'w>,
 }
 
@@ -120,7 +126,7 @@ impl Writer<'_> {
             let fit = chunks.iter().all(|chunk| chunk.prints_within(types(), PRINTED_BYTES));
             if fit { Ok((chunks, shown)) } else { Err(too_wide("row")) }
         });
-        let (chunks, groups) = match (finished, groups) {
+        let (chunks, shown) = match (finished, groups) {
             (Err(FinalError::Rows(why)), [(key, _)]) => {
                 let why = with_all_causes(why).to_string();
                 return self.only_keys(key, &format!(",\"error\":{}", json!(why)));
@@ -131,10 +137,14 @@ impl Writer<'_> {
             (finished, _) => finished?,
         };
         let mut rows = chunks.iter().flat_map(|chunk| (0..chunk.rows).map(move |row| (chunk, row)));
-        for (key, state) in &groups {
-            if state.is_empty() {
+        for ((key, state), (_, shown)) in groups.iter().zip(shown) {
+            let row = if shown.is_empty() { None } else { rows.next() };
+            // `HAVING` may hide a row only because of what it lacks.
+            if !state.is_empty() && (self.lacks_event)(key) {
+                self.only_keys(key, LACKS_EVENT)?;
+            } else if shown.is_empty() {
                 self.only_keys(key, ",\"deleted\":true")?;
-            } else if let Some((chunk, row)) = rows.next() {
+            } else if let Some((chunk, row)) = row {
                 chunk
                     .vectors
                     .iter()

@@ -97,7 +97,7 @@ impl HashJoin {
             spooled.emit(&self.input(other).fields, space, &mut |chunk| {
                 let mut matches =
                     all.get_mut(at).map_or_else(|| vec![0; chunk.rows], std::mem::take);
-                prober.probe(&chunk, &mut matches, space, emit)?;
+                prober.probe(&chunk, (&mut matches, false), space, emit)?;
                 if is_last {
                     self.finish(other, chunk, &matches, emit)?;
                 } else if self.kind.tracks(other) {
@@ -210,15 +210,28 @@ impl Prober<'_> {
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
         let mut matches = vec![0; chunk.rows];
-        self.probe(&chunk, &mut matches, space, emit)?;
+        self.probe(&chunk, (&mut matches, false), space, emit)?;
         self.join.finish(self.built.other(), chunk, &matches, emit)
     }
 
-    /// Emits the pairs that match, and counts them.
+    /// Like [`Prober::join`]. Returns the rows without a match.
+    pub fn join_and_find_unmatched(
+        &mut self,
+        chunk: Chunk,
+        space: &Space<'_>,
+        emit: Emit<'_>,
+    ) -> Result<Vec<u32>, FinalError> {
+        let mut matches = vec![0; chunk.rows];
+        self.probe(&chunk, (&mut matches, true), space, emit)?;
+        self.join.finish(self.built.other(), chunk, &matches, emit)?;
+        Ok(rows_where(matches.iter().map(|matches| *matches == 0)))
+    }
+
+    /// Emits the pairs that match, and counts them if the kind or the caller needs that.
     fn probe(
         &mut self,
         chunk: &Chunk,
-        of_chunk: &mut [u8],
+        (of_chunk, is_wanted): (&mut [u8], bool),
         space: &Space<'_>,
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {
@@ -251,11 +264,11 @@ impl Prober<'_> {
                     *places = passed.iter().map(|at| places[*at as usize]).collect();
                 }
             }
-            for (side, matches, places) in [
-                (*built, &mut of_table[..], &places[0]),
-                (built.other(), &mut *of_chunk, &places[1]),
+            for (counts, matches, places) in [
+                (join.kind.tracks(*built), &mut of_table[..], &places[0]),
+                (is_wanted || join.kind.tracks(built.other()), &mut *of_chunk, &places[1]),
             ] {
-                for at in places.iter().take_while(|_| join.kind.tracks(side)) {
+                for at in places.iter().take_while(|_| counts) {
                     matches[*at as usize] = matches[*at as usize].saturating_add(1);
                 }
             }

@@ -88,6 +88,14 @@ impl Content {
         self.definition.len() + 64 * self.parts.len() + 20 * (loads + self.ranges.len())
     }
 
+    /// A number that changes with the rows. Unlike [`Counters::fingerprint`], it includes the [loads](Self::loads).
+    #[must_use]
+    pub fn listed_fingerprint(&self) -> i64 {
+        let loads =
+            self.loads.iter().map(|load| crate::content_hash(&load.0.to_le_bytes()).cast_signed());
+        loads.fold(self.counters.fingerprint, i64::wrapping_add)
+    }
+
     /// Widens the ranges of the columns.
     pub fn widen(&mut self, ranges: &[Option<(i64, i64)>]) {
         self.ranges.resize(self.ranges.len().max(ranges.len()), None);

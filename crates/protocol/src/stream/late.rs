@@ -10,7 +10,7 @@ use crate::Edge;
 /// What a coordinator says of late, invalid and deleted events, beside their totals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lateness {
-    /// Why no windows are retired now, if a backfill is the reason.
+    /// Why no windows are retired now, if a backfill or a view is the reason.
     pub hold: Option<RetirementHold>,
     /// The number of events that came too late, for each publisher that may have any; `None` if it is not known.
     pub too_late: BTreeMap<Edge, Option<u64>>,
@@ -24,11 +24,13 @@ pub struct Lateness {
     pub digests: BTreeMap<Edge, Digest>,
 }
 
-/// Backfills that have not ended keep all windows from being retired.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What keeps windows from being retired.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetirementHold {
-    /// Their publishers, in order.
+    /// The publishers of the backfills that have not ended, in order.
     pub publishers: Vec<String>,
     /// How long the hold lasts if they send nothing more, in milliseconds.
     pub left_ms: u64,
+    /// The views that have events without a partner, and whose joined tables have changed.
+    pub views: Vec<String>,
 }

@@ -2,14 +2,13 @@
 
 use cortado_engine::sql::StoredTable;
 use cortado_engine::view::{Freshness, View};
-use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
 use crate::sources::Sources;
+use crate::views::copies::joined_table;
 use crate::views::named::OpenView;
 use crate::{Run, Transaction};
-use cortado_rights::Principal;
 
 impl Run<'_> {
     /// Warns of the views whose definitions may not mean what they say.
@@ -30,12 +29,7 @@ pub(crate) async fn doubts_of(
 ) -> Result<Vec<String>, Error> {
     let mut doubts = Vec::from_iter(outdated(view, &open.view));
     for name in open.view.joined_tables() {
-        let table = match joined_table(txn, &name, open).await {
-            // The view has its own copy.
-            Err(Error::Incomplete(_) | Error::Conflict(_)) => None,
-            table => table?,
-        };
-        let change = match table {
+        let change = match joined_table(txn, &name, open).await? {
             None => "was dropped since, or is not yours to read",
             Some(table) => match open.view.freshness(&name, &table) {
                 Freshness::Stale => "has changed since",
@@ -49,28 +43,6 @@ pub(crate) async fn doubts_of(
         ));
     }
     Ok(doubts)
-}
-
-/// A caller that reads a view by a grant need not see the tables that it joins.
-async fn joined_table(
-    txn: &mut Transaction,
-    name: &str,
-    view: &OpenView,
-) -> Result<Option<StoredTable>, Error> {
-    let (access, view) = (txn.access().await?, view.target());
-    let outer = match access.keeps(view) {
-        true => None,
-        false => Some(txn.act_as(Principal::definer(view.keeper, false)).await?),
-    };
-    let found = txn.named(name).await;
-    outer.into_iter().for_each(|outer| txn.act_as_before(outer));
-    if found.as_ref().is_ok_and(Option::is_none) {
-        txn.check_complete().await?;
-    }
-    match found?.filter(|object| object.exists && object.kind == ObjectKind::Table) {
-        Some(object) => Ok(Some(txn.table(object.id, &Keys::NONE).await?.stored())),
-        None => Ok(None),
-    }
 }
 
 /// Whether another table may have had its name when a view without a fingerprint was created.

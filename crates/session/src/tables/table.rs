@@ -86,6 +86,8 @@ pub struct Table {
     pub extras: Extras,
     /// Its parts.
     pub content: Content,
+    /// [`Content::listed_fingerprint`], if it was read with loads that were no parts yet.
+    pub listed_fingerprint: Option<i64>,
     /// `None` unless only its session has it.
     pub temporary: Option<OnCommit>,
     /// The definition with which it was read.
@@ -133,6 +135,7 @@ impl Table {
                 } = table.parsed.insert(parsed).definition.clone();
             }
         }
+        table.listed_fingerprint = (!loads.is_empty()).then(|| table.content.listed_fingerprint());
         table.content.loads.clear();
         loads.iter().try_for_each(|load| table.adopt(load)).map(|()| table)
     }
@@ -244,7 +247,17 @@ impl Table {
         });
         let (name, owner, fingerprint) =
             (self.name.clone(), self.owner.clone(), self.content.counters.fingerprint);
-        StoredTable { name, owner, columns, loads, masks, fingerprint, ..StoredTable::default() }
+        let listed_fingerprint = self.listed_fingerprint.unwrap_or(fingerprint);
+        StoredTable {
+            name,
+            owner,
+            columns,
+            loads,
+            masks,
+            fingerprint,
+            listed_fingerprint,
+            ..StoredTable::default()
+        }
     }
 
     /// What a query knows of it that gives these columns.

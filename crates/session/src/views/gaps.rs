@@ -10,6 +10,7 @@ use cortado_report::grouped;
 use cortado_sdk::Error;
 use cortado_stream::time_text;
 
+use super::copies::Unmatched;
 use super::late::reaches;
 use super::named::OpenView;
 
@@ -20,17 +21,8 @@ pub(crate) fn check_whole(
     snapshot: &Snapshot,
     range: &KeyRange,
 ) -> Result<(), Error> {
-    let is_read = |FailedEvents { times, keys, is_acknowledged, .. }: &FailedEvents| {
-        let has_key = |prefix: &Vec<u8>| {
-            let own = view.first_key().hash_of(prefix);
-            keys.as_ref().zip(own).is_none_or(|(keys, own)| keys.contains(&own))
-        };
-        !is_acknowledged && reaches(view, range, times) && range.prefixes.iter().any(has_key)
-    };
-    let Some(failed) = snapshot.failed.get(id).into_iter().flatten().find(|failed| is_read(failed))
-    else {
-        return Ok(());
-    };
+    let mut all = snapshot.failed.get(id).into_iter().flatten();
+    let Some(failed) = all.find(|failed| is_read(view, range, failed)) else { return Ok(()) };
     let status = snapshot.views.iter().find(|status| status.id == *id);
     let why = status.and_then(|status| status.error.as_deref()).unwrap_or("its query has failed");
     let (start, end) = (failed.times.start, time_text(failed.times.end));
@@ -46,6 +38,36 @@ pub(crate) fn check_whole(
          ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows without them"
     );
     Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
+}
+
+/// Fails if a row in this range may lack an event whose partner was added to a joined table after the view has copied that.
+pub(crate) fn check_matched(
+    name: &str,
+    view: &View,
+    unmatched: Option<Unmatched>,
+    range: &KeyRange,
+) -> Result<(), Error> {
+    let Some(Unmatched { table, events }) = unmatched else { return Ok(()) };
+    let Some(first) = events.iter().find(|events| is_read(view, range, events)) else {
+        return Ok(());
+    };
+    let (start, end) = (time_text(first.times.start), time_text(first.times.end));
+    let message = format!(
+        "rows of the view '{name}' would lack events between {start} and {end}: they have no partner in its copies, and \
+         the table '{table}' has changed since. REFRESH MATERIALIZED VIEW {name} takes its present rows. \
+         ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows as they are"
+    );
+    Err(Error::coded(SqlState::INVALID_ARGUMENT, message))
+}
+
+/// Whether some events may belong to the rows in a range, and are not acknowledged.
+fn is_read(view: &View, range: &KeyRange, events: &FailedEvents) -> bool {
+    let FailedEvents { times, keys, is_acknowledged, .. } = events;
+    let has_key = |prefix: &Vec<u8>| {
+        let own = view.first_key().hash_of(prefix);
+        keys.as_ref().zip(own).is_none_or(|(keys, own)| keys.contains(&own))
+    };
+    !is_acknowledged && reaches(view, range, times) && range.prefixes.iter().any(has_key)
 }
 
 /// What the rows of a view in this range lack.

@@ -102,6 +102,8 @@ impl Manifest {
         if let (Some(branch), Some(tree)) = (&self.branch, self.trees.get_mut(&id))
             && branch.is_exact(id)
             && tree.published.stamp < branch.progress.stamp
+            // Only marks that have not changed are those of the branch.
+            && tree.marks.stamp() <= tree.published.stamp
         {
             let digests = tree.runs.iter().filter(|run| run.has_digests());
             let runs = branch.trees[&id].states().chain(digests).cloned().collect();

@@ -33,7 +33,7 @@ pub struct Extent {
 pub struct Verdict {
     /// Published rows that were compared.
     pub compared: u64,
-    /// Published rows that were not, because some of their events may be retired.
+    /// Published rows that were not, because some of their events may be retired, or because they lack one that fails.
     pub skipped: u64,
     /// Keys with events whose publication is still to come.
     pub pending: u64,
@@ -90,7 +90,7 @@ impl<'r> RecountedView<'r, '_> {
         let is_whole = self.wholeness(extent);
         for group in &groups {
             let last = self.last(group);
-            if !is_whole(group) {
+            if !is_whole(group) || last.is_some_and(Last::is_marked) {
                 verdict.skipped += u64::from(last.is_some());
                 continue;
             }
@@ -163,7 +163,8 @@ impl<'r> RecountedView<'r, '_> {
         let Some((group, last)) = group.zip(self.rows.by_key.get(key)) else {
             return Ok((Vec::new(), extent.retired_ms.is_none()));
         };
-        let events = self.counted(&group, &self.cuts[&*last.cut]).map(|partial| partial.event);
+        let cut = if last.is_marked() { self.events.cut() } else { &self.cuts[&*last.cut] };
+        let events = self.counted(&group, cut).map(|partial| partial.event);
         Ok((events.collect(), self.wholeness(extent)(&group)))
     }
 

@@ -18,6 +18,13 @@ pub(super) struct Last {
     pub(super) is_baseline: bool,
 }
 
+impl Last {
+    /// Whether it lacks an event, and so has neither aggregates nor a cut.
+    pub(super) fn is_marked(&self) -> bool {
+        self.cut.is_empty()
+    }
+}
+
 /// A row of the output that no view has published.
 #[derive(Debug, thiserror::Error)]
 #[error("a row of a view can't be read: {0:.200}")]
@@ -62,7 +69,7 @@ impl LastRows {
     #[must_use]
     pub fn cuts(&self) -> HashMap<&str, (Edge, u64)> {
         let mut cuts = HashMap::new();
-        for cut in self.by_key.values().map(|last| &*last.cut) {
+        for cut in self.by_key.values().filter(|last| !last.is_marked()).map(|last| &*last.cut) {
             cuts.entry(cut).or_insert_with(|| self.batches[cut]);
         }
         cuts

@@ -150,6 +150,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         StreamRequest::View(ViewRequest::SnapshotForKeys { query: 1, views: vec![ViewId(2)] }),
         StreamRequest::View(ViewRequest::Shards(page)),
         StreamRequest::View(ViewRequest::Workers),
+        StreamRequest::View(ViewRequest::Unmatched(ViewId(2))),
         StreamRequest::OpenBulk(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
@@ -157,7 +158,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     .chain(of_backups)
 }
 
-pub(super) fn responses() -> [ClientResponse; 8] {
+pub(super) fn responses() -> [ClientResponse; 9] {
     let vacuumed = Vacuumed {
         absent: vec![node()],
         undelivered: vec!["v".into()],
@@ -174,6 +175,13 @@ pub(super) fn responses() -> [ClientResponse; 8] {
             late: LateGaps { all: late(3), acknowledged: late(2) },
             views: [(ViewId(4), view_gaps())].into(),
         }),
+        StreamResponse::View(ViewResponse::Unmatched(vec![cortado_protocol::view::FailedEvents {
+            times: 10..20,
+            events: 3,
+            keys: Some(vec![4]),
+            digest: 5,
+            is_acknowledged: true,
+        }])),
         StreamResponse::View(ViewResponse::Shards(Some(Shards {
             coordinator: node(),
             snapshot: 1,

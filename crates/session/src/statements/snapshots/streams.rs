@@ -25,9 +25,9 @@ use crate::shared::Reach;
 use crate::snapshot::{EventForm, Member, Snapshot};
 use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
-use crate::views::gaps;
 use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
+use crate::views::{copies, gaps};
 use crate::work::prepare_again;
 use crate::{Kind, Run, StatementContext, Transaction, streams};
 
@@ -96,6 +96,8 @@ pub(super) async fn copy_stream(
         let doubts = doubts_of(run.txn, &name, &open).await?;
         let warnings = [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts].concat();
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
+        let unmatched = if cut.ended { None } else { copies::unmatched(run.txn, &open).await? };
+        gaps::check_matched(&name, &open.view, unmatched, &KeyRange::all())?;
         let rows = match gaps::check_whole(&name, &open, &cut, &KeyRange::all()).and(pages) {
             Err(error) if error.code().is_of_data() => {
                 return Err(Error::BadInput(error.diagnostic().reworded(|why| {

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use cortado_protocol::gaps::ViewGaps;
-use cortado_protocol::view::{ALL_TIMES, Acknowledgement, KeyRange, Snapshot, ViewRequest};
+use cortado_protocol::view::{
+    ALL_TIMES, Acknowledgement, FailedEvents, KeyRange, Snapshot, ViewRequest,
+};
 use cortado_sdk::Error;
 
 use crate::names::undefined;
@@ -11,7 +13,7 @@ use crate::shared::Reach;
 use crate::sources::lacks_of_view;
 use crate::statements::views::successors::{ChangedView, changed_view};
 use crate::views::named::{NamedStream, OpenView};
-use crate::views::{late, requests as views, snapshots};
+use crate::views::{copies, late, requests as views, snapshots};
 use crate::{Answer, Kind, Run, streams};
 
 /// Ends the warnings of late events and of conflicts, for a stream and all its views.
@@ -51,6 +53,10 @@ async fn acknowledge(
     let port = Arc::clone(&run.txn.remote()?.port);
     run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
     stream.check_running()?;
+    let unmatched = match view {
+        Some(view) => copies::to_acknowledge(run.txn, view).await?,
+        None => Vec::new(),
+    };
     let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), Reach::Times(0..0));
     let look =
         || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);
@@ -64,22 +70,27 @@ async fn acknowledge(
             .filter(|gaps| *gaps != ViewGaps::default())
             .map(|gaps| Acknowledgement::View(view.id, gaps)),
     };
-    let failures = view.and_then(|view| {
-        let all = before.failed.get(&view.id)?;
+    let accept = |all: &[FailedEvents]| {
         let panes =
             all.iter().map(|failed| (failed.times.start, (failed.events, failed.digest))).collect();
         let is_new = all.iter().any(|failed| !failed.is_acknowledged);
-        is_new.then_some(Acknowledgement::Failures(view.id, panes))
-    });
+        is_new.then_some(Acknowledgement::Failures(view?.id, panes))
+    };
+    let failures = view.and_then(|view| accept(before.failed.get(&view.id)?));
+    let partnerless = accept(&unmatched);
     let conflicts = (view.is_none() && before.conflicts.open().events() > 0)
         .then(|| Acknowledgement::Conflicts(before.conflicts.all.clone()));
-    for gaps in gaps.into_iter().chain(failures).chain(conflicts) {
+    for gaps in gaps.into_iter().chain(failures).chain(partnerless).chain(conflicts) {
         views::record(&*port, stream.job(), ViewRequest::Acknowledge(gaps)).await?;
     }
     let after = look().await?.ok_or_else(Error::stale)?;
     let staying = warnings(&after);
     for ended in warnings(&before).iter().filter(|warning| !staying.contains(warning)) {
         run.cx.note(&format!("acknowledged: {ended}"));
+    }
+    let open = unmatched.iter().filter(|events| !events.is_acknowledged);
+    if let events @ 1.. = open.map(|events| events.events).sum::<u64>() {
+        run.cx.note(&format!("acknowledged: events without a partner in a joined table: {events}"));
     }
     run.cx.warn_all(&staying);
     Ok(after)

@@ -178,7 +178,9 @@ impl Followed {
         let read: Vec<_> = self.rows.iter().flat_map(|row| Published::parse(&row.json)).collect();
         let winners = rows::winners(&read);
         let (group, values) = table.iter().find(|(group, values)| {
-            winners.get(group).is_none_or(|row| row.values.as_ref() != Some(values))
+            // The model decides in the end which rows have to be marked.
+            let differs = |published: &str| ![rows::MARKED, values].contains(&published);
+            winners.get(group).is_none_or(|row| row.values.as_deref().is_none_or(differs))
         })?;
         let all = Vec::from_iter(read.iter().filter(|row| row.group == *group));
         Some(format!("{} has {values} for {group:?}, and has published {all:?}", self.spec.name))
@@ -260,9 +262,10 @@ impl Analyst {
     fn unpublished(&self) -> Option<String> {
         let reading = self.readings.last()?;
         let is_later = |row: &Row| {
-            self.journal.cut_of(row).is_some_and(|cut| {
-                !reading.cut.reaches(cut) || cut.batches() > reading.cut.batches()
-            })
+            self.journal
+                .cuts_of(row)
+                .into_iter()
+                .any(|cut| !reading.cut.reaches(cut) || cut.batches() > reading.cut.batches())
         };
         reading
             .answers

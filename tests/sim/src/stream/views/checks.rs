@@ -6,15 +6,15 @@ use cortado_engine::view::FirstKey;
 use cortado_protocol::Edge;
 use cortado_protocol::stream::{EventCounts, Place, Row, StreamStatus};
 use cortado_protocol::view::FailedEvents;
-use cortado_stream::key_of_view;
+use cortado_stream::{Cut, key_of_view};
 use cortado_views::Baseline;
 use serde_json::Value;
 
 use super::analyst::{Analyst, Answer, Followed, Reading};
 use super::definitions::{AS_THE_STREAM_MS, SECONDS};
 use super::journal::Checkpoints;
-use super::model::{Fate, Model, Retirements, table};
-use super::rows::{self, Group, Published};
+use super::model::{Fate, Model, Retirements, published_table, table};
+use super::rows::{self, Group, MARKED, Published};
 use crate::checked::Checked;
 use crate::stream::feed::key_of;
 use crate::stream::owner::StreamOwner;
@@ -81,6 +81,12 @@ fn new_follower(view: &Followed, answer: &Answer) -> Result<(), String> {
         .rows
         .keys()
         .filter_map(|group| Some((group.clone(), winners.get(group)?.values.clone()?)));
+    // Queries of an ended stream give the values of marked rows.
+    let got =
+        got.map(|(group, values)| match answer.rows.get(&group).filter(|_| values == MARKED) {
+            Some(values) => (group, values.clone()),
+            None => (group, values),
+        });
     rows::compare(&answer.rows, &got.collect())
         .map_err(|wrong| format!("a new follower of {}: {wrong}", view.definition.name))
 }
@@ -178,8 +184,9 @@ impl Checker<'_> {
     fn published(&mut self, view: &Followed) -> Result<(), String> {
         let (definition, journal) = (&view.definition, &self.analyst.journal);
         let from_ms = view.status.as_ref().and_then(|status| status.from_ms);
-        let as_of =
-            |cut: &_| table(definition, &self.model.counted(cut, &self.retirements, from_ms));
+        let as_of = |cut: &_| {
+            published_table(definition, &self.model.counted(cut, &self.retirements, from_ms))
+        };
         let truth = as_of(&self.model.whole());
         let dropped = journal.dropped_rows(definition.name, &self.checkpoints);
         let all: BTreeMap<_, _> = dropped
@@ -190,10 +197,17 @@ impl Checker<'_> {
         let (mut tables, mut published) = (BTreeMap::new(), Vec::new());
         for stored in all.into_values() {
             let row = Published::parse(&stored.json)?;
-            let cut = journal.cut_of(stored).filter(|cut| cut.hash_text() == row.cut);
+            let is_marked = row.values.as_deref() == Some(MARKED);
+            let is_named = |cut: &&Cut| {
+                if is_marked { row.cut.is_empty() } else { cut.hash_text() == row.cut }
+            };
+            let cuts = journal.cuts_of(stored).into_iter().filter(is_named);
+            let cut = cuts.max_by_key(|cut| {
+                let table = tables.entry(cut.hash_text()).or_insert_with(|| as_of(cut));
+                table.get(&row.group) == row.values.as_ref()
+            });
             let cut = cut.ok_or_else(|| format!("{row:?} names another cut than its entry"))?;
-            let expected =
-                tables.entry(row.cut.clone()).or_insert_with(|| as_of(cut)).get(&row.group);
+            let expected = tables[&cut.hash_text()].get(&row.group);
             if expected != row.values.as_ref() {
                 return Err(format!("expected {expected:?} as of {cut:?}, got {stored:?}"));
             }

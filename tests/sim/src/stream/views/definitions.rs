@@ -113,6 +113,11 @@ impl Definition {
         )
     }
 
+    /// The same without `HAVING`.
+    pub(super) const fn without_threshold(self) -> Self {
+        Self { threshold: 1, ..self }
+    }
+
     /// The starts of the windows that hold a time.
     pub(super) fn windows_of(&self, at_ms: i64) -> Vec<Option<i64>> {
         let Some(length) = self.window_ms else { return vec![None] };

@@ -36,16 +36,21 @@ impl Journal {
         }
     }
 
-    /// The cut of the entry that has a row. For a row of a baseline, that is its checkpoint.
-    pub(super) fn cut_of(&self, row: &Row) -> Option<&Cut> {
+    /// The cut of the entry that has a row. For a row of a baseline, that is its checkpoint. A marked row does not say
+    /// which of two checkpoints with one ballot that is.
+    pub(super) fn cuts_of(&self, row: &Row) -> Vec<&Cut> {
         if row.edge != Baseline::EDGE {
-            return self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut);
+            return Vec::from_iter(
+                self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut),
+            );
         }
         let has_row =
             |checkpoint: &Checkpoint| Baseline::batches(checkpoint.before_ms).contains(&row.batch);
         let batches = self.outputs.values().map(|entry| &entry.batch);
         let checkpoints = batches.filter(|batch| batch.retired.as_deref().is_some_and(has_row));
-        checkpoints.map(|batch| &batch.cut).find(|cut| row.json.contains(&cut.hash_text()))
+        let may_be_named =
+            |cut: &&Cut| row.json.contains(r#""cut":"""#) || row.json.contains(&cut.hash_text());
+        checkpoints.map(|batch| &batch.cut).filter(may_be_named).collect()
     }
 
     /// The checkpoints on which the end of the stream builds. They retire less than `limit_ms`.

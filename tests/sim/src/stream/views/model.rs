@@ -6,9 +6,10 @@ use cortado_protocol::stream::Place;
 use cortado_stream::Cut;
 
 use super::definitions::{Definition, Grouping};
-use super::rows::{Group, Table};
+use super::rows::{Group, MARKED, Table};
 use crate::stream::feed::{Line, key_of};
 use crate::stream::model::HORIZON_MS;
+use crate::stream::plans::PANE_MS;
 use crate::stream::published::Generation;
 
 /// A valid event. The order puts the events of an id together, the earliest one first.
@@ -161,6 +162,24 @@ pub(super) fn table(view: &Definition, events: &[Event]) -> Table {
     }
     groups.retain(|_, events| events.len() >= view.threshold);
     groups.into_iter().map(|(group, events)| (group, aggregates(&events))).collect()
+}
+
+/// The same as it is published: the rows of the key and the pane of a failing event are marked.
+pub(super) fn published_table(view: &Definition, events: &[Event]) -> Table {
+    if !view.fails {
+        return table(view, events);
+    }
+    let (unfiltered, mut table) = (table(&view.without_threshold(), events), table(view, events));
+    for event in events.iter().filter(|event| view.accepts(event.content).is_none()) {
+        let pane = event.at_ms.div_euclid(PANE_MS) * PANE_MS;
+        for since_ms in [pane, pane + PANE_MS - 1].into_iter().flat_map(|at| view.windows_of(at)) {
+            let group = Group { since_ms, who: key_of(event.content) };
+            if unfiltered.contains_key(&group) {
+                table.insert(group, MARKED.to_owned());
+            }
+        }
+    }
+    table
 }
 
 fn aggregates(events: &[&Event]) -> String {

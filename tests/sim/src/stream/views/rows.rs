@@ -13,6 +13,9 @@ pub(super) struct Group {
     pub(super) who: String,
 }
 
+/// The values of a published row that lacks an event.
+pub(super) const MARKED: &str = "marked";
+
 /// The aggregates of each group, as text with spaces between them.
 pub(super) type Table = BTreeMap<Group, String>;
 
@@ -35,6 +38,7 @@ impl Published {
         // No simulated text has a comma or a quote.
         let columns = columns.replace('"', "");
         let (group, values) = split(columns.split(',').filter_map(|member| member.split_once(':')));
+        let values = if columns.contains("error:") { MARKED.to_owned() } else { values };
         let values = (!columns.ends_with("deleted:true")).then_some(values);
         Ok(Self { group, values, key, revision, cut, is_final: state == "final" })
     }
