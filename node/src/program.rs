@@ -66,7 +66,10 @@ pub fn main() -> ExitCode {
         complain(&error);
         return ExitCode::from(2);
     }
-    exit_code(run(&flags, settings, &log))
+    let ended = run(&flags, settings, &log);
+    // The queued lines come first, so that the last line has the reason for the end.
+    drop(log);
+    exit_code(ended)
 }
 
 /// Runs the service that restarts the containers of nodes.
