@@ -42,6 +42,17 @@ impl Cluster {
         }
     }
 
+    /// Waits until no running node knows of a member that is being refilled. Only then may another one fail.
+    pub fn await_refills(&self) {
+        for node in self.nodes().iter().filter(|node| node.process().is_some()) {
+            let address = self.address(node.name().as_str());
+            wait_for(&format!("{} to count all members", node.name()), 60, || {
+                let nodes = self.json(&["nodes", "--connect", &address]);
+                nodes["tolerance"]["refilling"].as_array()?.is_empty().then_some(())
+            });
+        }
+    }
+
     /// Waits until a node gives slots to another one. It does not while it has no link to that node, which
     /// may have just started.
     pub fn await_slots(&self, seen_by: &str, node: &str) {

@@ -59,6 +59,7 @@ fn a_node_with_damaged_state_files_says_what_to_delete_and_is_refilled() {
     assert!(start_as_advised(&cluster, "node-2").contains("while its peers run"));
     wait_for("the refill", 60, || (refills() > before).then_some(()));
     cluster.await_members();
+    cluster.await_refills();
     cluster.await_moves();
     cluster.kill("node-1");
     let (query, headers) =

@@ -57,6 +57,7 @@ fn added_nodes_take_their_shares_and_scan_their_shards() {
     let look_up = meter.ask(&format!("SELECT * FROM large WHERE subject = '{}'", customer(9_999)));
     assert!(meter.ask("SELECT * FROM large").json_error().ends_with(&look_up.json_error()));
 
+    meter.cluster.await_refills();
     let coordinator = meter.cluster.coordinator(&meter.job());
     meter.cluster.kill(&meter.cluster.others(&coordinator)[0]);
     meter.node = coordinator;
