@@ -206,7 +206,8 @@ fn a_recovered_table_that_lacks_a_load_says_so_and_can_go_on_without_it() {
     cluster.cortado(&["sql", "SHOW TABLES", "--connect", &cluster.address("node-1")]).run().ok();
     cluster.kill("node-1");
     sql(&cluster, "DROP TABLE t");
-    wait_for("the load to go", 60, || cluster.try_status(&load).is_none().then_some(()));
+    // The status fails as soon as the catalog has dropped the load. A deletion returns once its tombstone is on the disks.
+    cluster.cortado(&["delete", &load]).run().ok();
     cluster.kill_together(&["node-2", "node-3"]);
     [1, 2].into_iter().for_each(|node| fs::remove_file(file(node)).unwrap());
     ["node-1", "node-2", "node-3"].into_iter().for_each(|node| cluster.start(node));
