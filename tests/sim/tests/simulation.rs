@@ -757,3 +757,8 @@ fn a_twin_is_replaced_after_its_stream_has_ended() {
 fn a_result_is_kept_although_the_clocks_of_two_nodes_give_it_different_ages() {
     run(17_014_554, Scenario { constraints: false, ..Scenario::of_seed(17_014_554) });
 }
+
+#[test]
+fn an_added_node_does_not_stand_in_for_a_first_one_in_a_refill() {
+    run(1_304_671, Scenario::of_seed(1_304_671));
+}

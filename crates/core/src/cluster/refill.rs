@@ -19,6 +19,9 @@
 //! The state files are the roster, the tokens, the promises and the tombstones; a drain hands over the same ones. A
 //! member answers the second step only when the receiver also has the entries of its own slots.
 //!
+//! Nor does it answer before it has met its cluster. A node on a new disk knows only how many members to expect, so it
+//! would take an added node for a first one that is away. The added node expects more, and waits for that one.
+//!
 //! A newly added node has acknowledged nothing. While a member is away, its refill ends once all but fewer than W
 //! members have answered the first step, and none knew another log of it.
 

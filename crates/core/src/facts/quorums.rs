@@ -138,7 +138,8 @@ impl Facts {
         spare.min()?
     }
 
-    fn never_seen(&self) -> usize {
+    /// Members that there should be, and that are not in the roster.
+    pub(crate) fn never_seen(&self) -> usize {
         self.expected_members() - self.roster.size()
     }
 

@@ -67,7 +67,8 @@ impl Core {
     fn prove_to(&mut self, member: NodeId) {
         let has_state = member == self.facts.config.node
             || self.state_transfers.send(&self.facts, &mut self.out, member);
-        if has_state && self.handoff.is_proved(&self.facts, member) {
+        let has_met_cluster = self.facts.catalog.is_in_force() || self.facts.never_seen() == 0;
+        if has_state && has_met_cluster && self.handoff.is_proved(&self.facts, member) {
             self.refill.answer(&mut self.out, member);
             self.state_transfers.end(member);
             self.handoff.end_proof(member);

@@ -172,9 +172,11 @@ impl Answers {
 
 /// Whether a catch-up finds every acknowledged entry. Such an entry is on W nodes, so it does if fewer than W
 /// members are missing or have lost their logs, as far as this node knows. A node that sees no majority may
-/// have joined during a cut, and not know the number of members.
+/// have joined during a cut, and not know the number of members. A node on a new disk knows them only from a member
+/// that vouches: among other new disks, it may take an added node for a first one.
 pub(super) fn finds_all(facts: &Facts) -> bool {
-    let is_sure = !facts.misses_too_many() && (facts.away() == 0 || !facts.peers.is_unproved());
+    let sees_all = || facts.away() == 0 && facts.others().any(|peer| facts.vouches(peer));
+    let is_sure = !facts.misses_too_many() && (!facts.peers.is_unproved() || sees_all());
     is_sure && 2 * facts.present() > facts.expected_members()
 }
 
