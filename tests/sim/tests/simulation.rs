@@ -762,3 +762,8 @@ fn a_result_is_kept_although_the_clocks_of_two_nodes_give_it_different_ages() {
 fn an_added_node_does_not_stand_in_for_a_first_one_in_a_refill() {
     run(1_304_671, Scenario::of_seed(1_304_671));
 }
+
+#[test]
+fn a_batch_does_not_count_if_an_unacknowledged_end_has_taken_its_number() {
+    run(1_302_763, Scenario::of_seed(1_302_763));
+}

@@ -6,9 +6,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::Edge;
-use cortado_protocol::client::ClientResponse;
-use cortado_protocol::stream::{Place, Seal, StreamHeader};
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest};
+use cortado_protocol::{Edge, content_hash};
 use tokio::sync::Notify;
 
 use super::clock::FUTURE_MS;
@@ -59,6 +59,17 @@ impl Generation {
     /// Whether its publisher was told that it has ended. The first batch of a statement commits the others.
     pub(super) fn is_whole(&self) -> bool {
         self.last.is_some() && (!self.edge.is_statement() || self.acknowledged.contains(&0))
+    }
+
+    /// Drops the batches that were not acknowledged, and under whose numbers the nodes have an end. If that end was not
+    /// acknowledged either, the next process sends another one after it.
+    fn drop_outrun(&mut self, there: &[(u64, u64)]) {
+        let end = content_hash(&[]);
+        self.batches.retain(|number, batch| {
+            batch.payload.is_empty()
+                || self.acknowledged.contains(number)
+                || !there.contains(&(*number, end))
+        });
     }
 
     /// The time that a batch names.
@@ -171,6 +182,14 @@ impl Witness for Watch {
             (Message::Request(request), Some(ClientResponse::Status(_))) => {
                 let Some(edge) = opened_by(request) else { return Ok(()) };
                 published.generation(edge, self.producer).is_open = true;
+            }
+            (Message::Request(request), Some(ClientResponse::Coverage(there)))
+                if let ClientRequest::Stream(_, StreamRequest::Coverage { edge, .. }) =
+                    &**request =>
+            {
+                let own = published.generations.iter_mut().rfind(|known| known.edge == *edge);
+                own.into_iter().for_each(|generation| generation.drop_outrun(&there.batches));
+                return Ok(());
             }
             (Message::Batch(_, header, _), _) if returned.is_durable() => {
                 let Some(stream) = &header.stream else { return Ok(()) };
