@@ -21,6 +21,11 @@ pub fn whole(part: Edge) -> (Edge, Coverage) {
     (part, Coverage::range(0, 1))
 }
 
+pub(crate) fn without_parts(set: &BatchSet) -> BatchSet {
+    let batches = set.iter().filter(|(edge, _)| !edge.is_part());
+    batches.map(|(edge, numbers)| (*edge, numbers.clone())).collect()
+}
+
 /// Adds batches to a set.
 pub fn extend<'m>(set: &mut BatchSet, more: impl IntoIterator<Item = (&'m Edge, &'m Coverage)>) {
     more.into_iter().for_each(|(edge, numbers)| set.entry(*edge).or_default().union(numbers));

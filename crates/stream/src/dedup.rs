@@ -13,15 +13,15 @@
 //!
 //! [`crate::rekey`] refines these rules for a stream whose keys were compared by spelling at first.
 //!
-//! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events in the id index, or in
-//! their batches if the index lacks them.
-//!
-//! The id index is only a cache, in scratch files.
+//! [`Dedup`] collects the [`History`] of each id of some batches. It finds the other events with two indexes, which
+//! are only caches, in scratch files. One has the sightings of the batches, which are few, since parts replace them.
+//! The other one says which parts to read.
 
+mod batch_index;
 mod filter;
 mod history;
-mod index;
 mod operator;
+mod part_index;
 mod run;
 mod sighting;
 mod slot_ids;
@@ -30,4 +30,5 @@ pub use history::{History, Outcome, Role, Seen};
 pub use operator::Dedup;
 pub(crate) use run::{Run, merged};
 pub use sighting::Sighting;
+pub(crate) use slot_ids::Near;
 pub use slot_ids::SlotIds;

@@ -3,21 +3,23 @@
 //! One record has the deltas of many slots, so all slots are folded side by side. Batches that do not fit the memory
 //! together are folded in groups. Each event is judged against the whole cut, so the groups change no outcome.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_engine::blocks::in_memory;
 use cortado_engine::{FinalError, Scratch};
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Slot, SlotSet};
+use cortado_protocol::{Edge, Slot, SlotSet};
 
 use crate::batch_set::{Batch, contains, extend, insert, minus};
-use crate::dedup::{Dedup, Role, Sighting, SlotIds};
+use crate::dedup::{Dedup, Near, Role, Sighting, SlotIds};
 use crate::delta::Delta;
+use crate::delta::block::Block;
 use crate::event::Facts;
-use crate::plan::NO_HORIZON_MS;
+use crate::scan::VisitBlock;
 
 /// The stored batches of a stream.
 pub trait Deltas {
@@ -32,6 +34,13 @@ pub trait Deltas {
     /// # Errors
     /// If the batch can't be read.
     fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError>;
+
+    /// Visits the block that a part has in a slot, unless there is none or it is retired. A visit that fails as damaged
+    /// has had no effect, and may be repeated.
+    ///
+    /// # Errors
+    /// If the block can't be read.
+    fn block(&self, part: Edge, slot: Slot, visit: VisitBlock<'_>) -> Result<(), FinalError>;
 }
 
 /// Batches in memory.
@@ -42,6 +51,12 @@ impl Deltas for BTreeMap<Batch, Vec<(Slot, Bytes)>> {
 
     fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
         self.get(&batch).cloned().ok_or(FinalError::Damaged)
+    }
+
+    fn block(&self, part: Edge, slot: Slot, visit: VisitBlock<'_>) -> Result<(), FinalError> {
+        let mut blocks = self.get(&(part, 0)).into_iter().flatten();
+        let block = blocks.find(|(own, block)| *own == slot && !block.is_empty());
+        block.map_or(Ok(()), |(_, block)| visit((part, 0), &in_memory(block)))
     }
 }
 
@@ -131,11 +146,8 @@ impl<'w> Worker<'w> {
         input: &Input<'_>,
         mut sink: S,
     ) -> Result<Vec<(Slot, S::Answer)>, FinalError> {
-        self.ids.begin(self.slots, input.near, self.now, self.ids_memory);
-        self.ids.drop_cold(self.now, input.horizon_ms);
-        if input.horizon_ms == NO_HORIZON_MS {
-            self.ids.keep_only(input.near);
-        }
+        let near = Near::of(input.near);
+        self.ids.begin(self.slots, (&near, input.horizon_ms), self.now, self.ids_memory);
         let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
         let mut batches = self.deltas.list(input.batches)?.into_iter();
         loop {
@@ -159,8 +171,9 @@ impl<'w> Worker<'w> {
                 }
             }
             dedups.iter_mut().for_each(|dedup| dedup.seek(sink.probes()));
-            self.search(&mut dedups, input.near)?;
-            for (mut dedup, state) in dedups.into_iter().zip(&mut states) {
+            self.search_batches(&mut dedups, &near.batches)?;
+            for ((slot, mut dedup), state) in self.slots.iter().zip(dedups).zip(&mut states) {
+                self.search_parts(slot, &mut dedup, &near.parts)?;
                 dedup.sort();
                 sink.settle(state, &dedup)?;
                 self.scratch.between()?;
@@ -172,18 +185,45 @@ impl<'w> Worker<'w> {
         }
     }
 
-    /// Finds the other events with the ids of a group.
-    fn search(&mut self, dedups: &mut [Dedup<'_>], near: &BatchSet) -> Result<(), FinalError> {
+    /// Finds the events of parts with the ids of a group.
+    fn search_parts(
+        &mut self,
+        slot: Slot,
+        dedup: &mut Dedup<'_>,
+        near: &BTreeSet<Edge>,
+    ) -> Result<(), FinalError> {
+        let Self { deltas, scratch, memory, .. } = *self;
+        let read_keys = |part| {
+            let mut keys = Vec::new();
+            scratch.between()?;
+            deltas.block(part, slot, &mut |_, read| Block::open(read)?.keys().map(|all| keys = all))?;
+            Ok(keys)
+        };
+        let index = &mut self.ids.of(slot).parts;
+        for part in index.find(dedup.wanted(), (near, &read_keys), (scratch, memory / 2))? {
+            if !dedup.knows((part, 0)) {
+                scratch.between()?;
+                deltas.block(part, slot, &mut |part, read| {
+                    dedup.look_in(part, &Block::open(read)?.events()?.facts()?.facts);
+                    Ok(())
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the events of other batches with these ids.
+    fn search_batches(&mut self, dedups: &mut [Dedup<'_>], near: &BatchSet) -> Result<(), FinalError> {
         let mut lacking = BatchSet::new();
         for (slot, dedup) in self.slots.iter().zip(&mut *dedups) {
-            extend(&mut lacking, &dedup.search(near, self.ids.of(slot), self.scratch));
+            extend(&mut lacking, &dedup.search(near, &mut self.ids.of(slot).batches, self.scratch));
             self.scratch.between()?;
         }
         let (listed, mut stored) = (self.deltas.list(&lacking)?, BatchSet::new());
         listed.iter().for_each(|batch| insert(&mut stored, *batch));
         let empty = minus(&lacking, &stored);
         for slot in self.slots.iter().filter(|_| !empty.is_empty()) {
-            let index = self.ids.of(slot);
+            let index = &mut self.ids.of(slot).batches;
             index.insert(&minus(&empty, index.batches()), std::iter::empty(), self.scratch);
         }
         for batch in listed {
@@ -191,8 +231,8 @@ impl<'w> Worker<'w> {
                 self.slots.iter().zip(self.read(batch)?).zip(&mut *dedups)
             {
                 if !dedup.knows(batch) {
-                    let delta = Delta::open(&stored)?;
-                    dedup.learn(batch, &delta.facts()?.facts, self.ids.of(slot), self.scratch);
+                    let (delta, index) = (Delta::open(&stored)?, &mut self.ids.of(slot).batches);
+                    dedup.learn(batch, &delta.facts()?.facts, index, self.scratch);
                 }
             }
         }

@@ -13,7 +13,7 @@ use cortado_engine::{DeltaError, FinalError, slot_of};
 use cortado_json::Document;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Rules, Slot, SlotSet};
+use cortado_protocol::{Edge, Rules, Slot, SlotSet};
 
 use crate::batch_set::Batch;
 use crate::delta::block::Block;
@@ -21,6 +21,7 @@ use crate::delta::{Delta, encode_rekeyed};
 use crate::event::{Fact, Facts, Spelling};
 use crate::fold::Deltas;
 use crate::plan::StreamPlan;
+use crate::scan::VisitBlock;
 
 /// What rules 3 make of an event that is stored under the spelling of its key.
 #[derive(Debug)]
@@ -139,5 +140,9 @@ impl Deltas for RekeyedDeltas<'_> {
 
     fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
         Ok(self.rekeying.deltas(self.stored.read(batch)?)?)
+    }
+
+    fn block(&self, part: Edge, slot: Slot, visit: VisitBlock<'_>) -> Result<(), FinalError> {
+        self.stored.block(part, slot, visit)
     }
 }

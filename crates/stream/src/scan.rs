@@ -194,7 +194,7 @@ impl Tail {
             (self.horizon_ms.max(block.head.horizon_ms.unwrap_or(0)), block.head.times);
         let is_near = first <= self.times.1.saturating_add(reach)
             && last >= self.times.0.saturating_sub(reach);
-        Ok(is_near && block.has_key(|key| self.may_have(key))?)
+        Ok(is_near && block.keys()?.into_iter().any(|key| self.may_have(key)))
     }
 }
 
@@ -284,7 +284,7 @@ fn repeats(
 
 fn spill(
     events: &mut Vec<Sighting>,
-    runs: &mut Vec<Run>,
+    runs: &mut Vec<Run<Sighting>>,
     scratch: &dyn Scratch,
 ) -> Result<(), ScratchError> {
     events.sort_unstable();

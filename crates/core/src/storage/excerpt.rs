@@ -5,13 +5,15 @@
 //! the head. After any difference the whole record is read, and the log's checksum decides.
 
 use bytes::Bytes;
+use cortado_engine::FinalError;
+use cortado_engine::blocks::in_memory;
 use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
-use cortado_protocol::{SlotSet, content_hash};
-use cortado_stream::delta_identity;
+use cortado_protocol::{Slot, SlotSet, content_hash};
+use cortado_stream::{VisitBlock, delta_identity};
 use std::cell::RefCell;
 use std::ops::Range;
 
-use crate::storage::reading::{Records, Stop, read_whole};
+use crate::storage::reading::{Records, Stop, read_entry, read_whole};
 use crate::storage::record::{Located, RecordRef};
 
 /// What the index knows of a record's head.
@@ -148,6 +150,26 @@ pub(crate) fn home_of<'r>(
     })
 }
 
+/// Visits the block that a part of a stream has in a slot, and reads no more of it than the visitor does. Returns `None`
+/// if the record is unreadable.
+pub(crate) fn visit_block(
+    located: &Located,
+    slot: Slot,
+    records: &dyn Records,
+    visit: VisitBlock<'_>,
+) -> Option<Result<(), FinalError>> {
+    let (key, record, _) = *located;
+    let part = (key.edge, key.number);
+    match home_of(&(key, record, SlotSet::one(slot)), records).map(|read| visit(part, &read)) {
+        // The log's checksum decides whether the record is damaged.
+        None | Some(Err(FinalError::Damaged)) => {
+            let block = read_entry(located, records)?.delta(slot).filter(|block| !block.is_empty());
+            Some(block.map_or(Ok(()), |block| visit(part, &in_memory(&block))))
+        }
+        visited => visited,
+    }
+}
+
 fn len_of(parts: &[Part]) -> usize {
     parts.iter().map(|part| part.len as usize).sum()
 }
@@ -156,7 +178,7 @@ fn len_of(parts: &[Part]) -> usize {
 mod tests {
     use std::cell::Cell;
 
-    use cortado_protocol::{Edge, EntryKey, JobId, Slot};
+    use cortado_protocol::{Edge, EntryKey, JobId};
 
     use super::*;
 

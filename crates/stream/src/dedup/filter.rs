@@ -3,6 +3,8 @@
 //! The blocks are in the order of the hashes. So sorted ids pass through memory once, and joining neighbours makes a
 //! filter of half the size.
 
+use std::time::Duration;
+
 use super::sighting::IdHash;
 
 type Block = [u32; 8];
@@ -33,16 +35,12 @@ impl Filter {
         union(block, bits_of(id)) == block
     }
 
-    pub(super) fn can_halve(&self) -> bool {
+    fn can_halve(&self) -> bool {
         self.blocks.len() > 1
     }
 
-    pub(super) fn halvings(&self) -> u32 {
-        self.halvings
-    }
-
     /// Frees half of the memory. More ids pass then.
-    pub(super) fn halve(&mut self) {
+    fn halve(&mut self) {
         let joined = |pair: &[Block]| pair.iter().copied().fold(Block::default(), union);
         self.blocks = self.blocks.chunks(2).map(joined).collect();
         self.halvings += 1;
@@ -54,6 +52,20 @@ impl Filter {
 
     fn block_of(&self, id: IdHash) -> usize {
         ((u128::from(id.high) * u128::from(self.first_len)) >> 64) as usize >> self.halvings
+    }
+}
+
+/// Frees some bytes, as far as it can, by halving filters: first those whose last use is longest ago, then all alike.
+pub(super) fn shrink<'f>(filters: impl Iterator<Item = (Duration, &'f mut Filter)>, mut excess: usize) {
+    let mut filters = Vec::from_iter(filters);
+    while excess > 0 {
+        let large = filters.iter_mut().filter(|(_, filter)| filter.can_halve());
+        let Some((_, next)) = large.min_by_key(|(used, filter)| (*used, filter.halvings)) else {
+            return;
+        };
+        let before = next.bytes();
+        next.halve();
+        excess = excess.saturating_sub(before - next.bytes());
     }
 }
 

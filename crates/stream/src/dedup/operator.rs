@@ -1,7 +1,7 @@
 //! Collects the histories of the ids in some batches of a slot.
 //!
 //! The steps: [`Dedup::add`] for each of these batches, [`Dedup::search`], [`Dedup::learn`] for each batch that is
-//! lacking then, and [`Dedup::sort`].
+//! lacking then, [`Dedup::look_in`] for each part that may have a wanted id, and [`Dedup::sort`].
 
 use cortado_engine::Scratch;
 use cortado_protocol::epochs::Epochs;
@@ -9,9 +9,9 @@ use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 
 use super::history::{History, Role, Seen};
-use super::index::IdIndex;
+use super::batch_index::BatchIndex;
 use super::sighting::{IdHash, Sighting};
-use crate::batch_set::{Batch, contains, extend, insert, minus};
+use crate::batch_set::{Batch, contains, extend, insert, minus, without_parts};
 use crate::event::Fact;
 
 /// Collects the history of each id in a group of batches of one slot.
@@ -73,11 +73,11 @@ impl<'d> Dedup<'d> {
     pub(crate) fn search(
         &mut self,
         near: &BatchSet,
-        index: &mut IdIndex,
+        index: &mut BatchIndex,
         scratch: &dyn Scratch,
     ) -> BatchSet {
         self.events.sort_unstable_by_key(|seen| seen.event);
-        let new = minus(&self.known, index.batches());
+        let new = minus(&without_parts(&self.known), index.batches());
         let of_new =
             self.events.iter().map(|seen| seen.event).filter(|event| contains(&new, event.batch()));
         let of_new: Vec<_> = of_new.collect();
@@ -95,6 +95,11 @@ impl<'d> Dedup<'d> {
         minus(near, &self.known)
     }
 
+    /// The ids that [`Dedup::search`] has looked for, in order.
+    pub(crate) fn wanted(&self) -> &[IdHash] {
+        &self.wanted
+    }
+
     pub(crate) fn knows(&self, batch: Batch) -> bool {
         contains(&self.known, batch)
     }
@@ -104,18 +109,20 @@ impl<'d> Dedup<'d> {
         &mut self,
         batch: Batch,
         facts: &[Fact<'_>],
-        index: &mut IdIndex,
+        index: &mut BatchIndex,
         scratch: &dyn Scratch,
     ) {
         let (mut one, horizon_ms) = (BatchSet::new(), self.horizon_ms);
         insert(&mut one, batch);
-        let events =
-            facts.iter().map(|fact| Sighting::new(batch, fact, horizon_ms)).inspect(|event| {
-                if self.wanted.binary_search(&event.id).is_ok() {
-                    self.offer(*event);
-                }
-            });
-        index.insert(&one, events, scratch);
+        let events = facts.iter().map(|fact| Sighting::new(batch, fact, horizon_ms));
+        index.insert(&one, events.inspect(|event| self.offer_if_wanted(*event)), scratch);
+    }
+
+    /// Looks the ids up in a part that it does not know.
+    pub(crate) fn look_in(&mut self, part: Batch, facts: &[Fact<'_>]) {
+        for fact in facts {
+            self.offer_if_wanted(Sighting::new(part, fact, self.horizon_ms));
+        }
     }
 
     /// Puts the events in order. A segment that fails halfway leaves some of them twice.
@@ -134,6 +141,12 @@ impl<'d> Dedup<'d> {
     pub fn id(&self, number: usize) -> &str {
         &self.ids
             [number.checked_sub(1).map_or(0, |before| self.id_ends[before])..self.id_ends[number]]
+    }
+
+    fn offer_if_wanted(&mut self, event: Sighting) {
+        if self.wanted.binary_search(&event.id).is_ok() {
+            self.offer(event);
+        }
     }
 
     /// Takes an event with one of the wanted ids.

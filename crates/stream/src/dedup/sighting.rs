@@ -7,6 +7,7 @@ use cortado_protocol::epochs::{Arrival, Epochs};
 use cortado_protocol::stream::Place;
 use cortado_protocol::{Edge, wide_hash};
 
+use super::run::Record;
 use crate::batch_set::Batch;
 use crate::event::{Fact, Spelling, Standing};
 use crate::statement::TOMBSTONE;
@@ -75,8 +76,8 @@ impl PartialOrd for Sighting {
     }
 }
 
-/// A sighting in a file.
-pub(super) type Record = [[u8; 8]; 11];
+/// A sighting in a file has so many words.
+const WORDS: usize = 11;
 /// The number of a batch has the other bits of a word.
 const POSITION_BITS: u32 = 16;
 
@@ -190,8 +191,16 @@ impl Sighting {
     pub fn is_copy_of(&self, other: &Self) -> bool {
         (self.at_ms, self.content) == (other.at_ms, other.content)
     }
+}
 
-    pub(super) fn encode(&self) -> Record {
+impl Record for Sighting {
+    const BYTES: usize = WORDS * size_of::<u64>();
+
+    fn id(&self) -> IdHash {
+        self.id
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
         let Self { id, at_ms, spelling, place, content, spelled_content, horizon_ms, kept, .. } =
             *self;
         let (part, row, standing) = kept
@@ -204,13 +213,15 @@ impl Sighting {
         let spelled = u64::from(spelling) << u32::BITS | u64::from(spelled_content);
         let line = place.batch << POSITION_BITS | u64::from(place.position);
         let (at_ms, edge) = (at_ms.cast_unsigned(), place.edge.0);
-        [id.high, id.low, at_ms, edge, line, content, spelled, part, rest, since, stamp]
-            .map(u64::to_le_bytes)
+        let words: [_; WORDS] =
+            [id.high, id.low, at_ms, edge, line, content, spelled, part, rest, since, stamp];
+        out.extend_from_slice(words.map(u64::to_le_bytes).as_flattened());
     }
 
-    pub(super) fn decode(record: &Record) -> Self {
+    fn decode(bytes: &[u8]) -> Self {
+        let words = bytes.as_chunks().0;
         let [high, low, at_ms, edge, line, content, spelled, part, rest, since, stamp] =
-            record.map(u64::from_le_bytes);
+            std::array::from_fn(|at| u64::from_le_bytes(words[at]));
         let place = Place {
             edge: Edge(edge),
             batch: line >> POSITION_BITS,

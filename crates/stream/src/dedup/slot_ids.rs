@@ -1,70 +1,99 @@
 //! The id indexes that one node has of a stream.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::ScratchError;
 use cortado_protocol::view::BatchSet;
-use cortado_protocol::{Slot, SlotSet};
+use cortado_protocol::{Edge, Slot, SlotSet};
 
-use super::index::IdIndex;
-use crate::batch_set::{extend, minus};
+use super::batch_index::BatchIndex;
+use super::part_index::PartIndex;
+use crate::batch_set::{extend, minus, without_parts};
 use crate::plan::NO_HORIZON_MS;
 
 /// The shortest and the longest time for which ids stay that no fold needs.
 const COLD_AFTER: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
+/// Where a fold looks for ids.
+pub(crate) struct Near {
+    pub(crate) batches: Arc<BatchSet>,
+    pub(crate) parts: BTreeSet<Edge>,
+}
+
+impl Near {
+    pub(crate) fn of(all: &BatchSet) -> Self {
+        let parts = all.keys().copied().filter(|edge| edge.is_part()).collect();
+        Self { batches: Arc::new(without_parts(all)), parts }
+    }
+}
+
+/// The ids of one slot.
+#[derive(Default)]
+pub(crate) struct Indexes {
+    pub(crate) batches: BatchIndex,
+    pub(crate) parts: PartIndex,
+}
+
 /// The ids that a node knows of a stream, by slot. They only make folds quicker.
 #[derive(Default)]
-pub struct SlotIds(BTreeMap<Slot, IdIndex>);
+pub struct SlotIds(BTreeMap<Slot, Indexes>);
 
 impl SlotIds {
-    /// Those of some batches that the index of any of these slots lacks.
+    /// What a fold of some slots may read of the batches near it: all parts, and the batches that an index lacks.
     #[must_use]
-    pub fn lacking(&self, slots: SlotSet, near: &BatchSet) -> BatchSet {
-        let (mut all, none) = (BatchSet::new(), BatchSet::new());
+    pub fn unknown(&self, slots: SlotSet, mut near: BatchSet) -> BatchSet {
+        let batches = near.extract_if(.., |edge, _| !edge.is_part()).collect();
         for slot in slots.iter() {
-            extend(&mut all, &minus(near, self.0.get(&slot).map_or(&none, IdIndex::batches)));
+            match self.0.get(&slot) {
+                Some(indexes) => extend(&mut near, &minus(&batches, indexes.batches.batches())),
+                None => extend(&mut near, &batches),
+            }
         }
-        all
+        near
     }
 
     /// Estimated bytes of memory that they take.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.0.values().map(IdIndex::bytes).sum()
+        self.0.values().map(|of| of.batches.bytes() + of.parts.bytes()).sum()
     }
 
     /// Why ids were lost since the last call, if any were.
     pub fn take_error(&mut self) -> Option<ScratchError> {
-        self.0.values_mut().fold(None, |found, index| found.or(index.error.take()))
+        let errors = self.0.values_mut().flat_map(|of| [of.batches.error.take(), of.parts.error.take()]);
+        errors.fold(None, Option::or)
     }
 
-    /// A fold of these slots begins. All indexes share the memory equally.
-    pub(crate) fn begin(&mut self, slots: SlotSet, near: &BatchSet, now: Duration, memory: usize) {
-        let all = slots.or(self.0.keys().copied().collect());
-        slots.iter().for_each(|slot| self.of(slot).begin(near, now, memory / all.len()));
-    }
-
-    /// A stream without a horizon has only these batches and parts.
-    pub(crate) fn keep_only(&mut self, live: &BatchSet) {
-        let live = Arc::new(live.clone());
-        self.0.values_mut().for_each(|index| index.live = Some(Arc::clone(&live)));
-    }
-
-    /// Drops the ids that no fold has needed for a quarter of the horizon: a late event may need them again. Without
+    /// A fold of these slots begins. All slots share the memory equally, and the parts may take three quarters of it.
+    ///
+    /// Ids go once no fold has needed them for a quarter of the horizon: a late event may need them again. Without
     /// a horizon, each fold needs all that are kept.
-    pub(crate) fn drop_cold(&mut self, now: Duration, horizon_ms: i64) {
-        let (least, most) = COLD_AFTER;
-        let horizon_ms = if horizon_ms == NO_HORIZON_MS { 0 } else { horizon_ms };
-        let after = Duration::from_millis(horizon_ms.unsigned_abs() / 4).clamp(least, most);
-        self.0.retain(|_, index| index.used() >= now.saturating_sub(most));
-        self.0.values_mut().for_each(|index| index.drop_cold(index.used().saturating_sub(after)));
+    pub(crate) fn begin(
+        &mut self,
+        slots: SlotSet,
+        (near, horizon_ms): (&Near, i64),
+        now: Duration,
+        memory: usize,
+    ) {
+        let each = memory / slots.or(self.0.keys().copied().collect()).len().max(1);
+        let ((least, most), has_horizon) = (COLD_AFTER, horizon_ms != NO_HORIZON_MS);
+        let quarter = Duration::from_millis(horizon_ms.unsigned_abs() / 4);
+        let since = now.saturating_sub(if has_horizon { quarter.clamp(least, most) } else { least });
+        for slot in slots.iter() {
+            let Indexes { batches, parts } = self.of(slot);
+            parts.begin(&near.parts, now, each / 4 * 3);
+            parts.drop_cold(since);
+            batches.begin(&near.batches, now, each.saturating_sub(parts.bytes()).max(each / 4));
+            batches.drop_cold(since);
+            batches.live = (!has_horizon).then(|| Arc::clone(&near.batches));
+        }
+        self.0.retain(|_, of| of.batches.used() >= now.saturating_sub(most));
     }
 
-    pub(crate) fn of(&mut self, slot: Slot) -> &mut IdIndex {
+    pub(crate) fn of(&mut self, slot: Slot) -> &mut Indexes {
         self.0.entry(slot).or_default()
     }
 }

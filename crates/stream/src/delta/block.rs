@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | head | the mark, the length and the hash of the [`Head`], and that head | all |
 //! | columns | the typed values of the events that count, in the format of tables, without a [key](super::key_column) that the ids spell | queries |
-//! | keys | four bytes of the hash of each id | queries, to find the events that later batches displace |
+//! | keys | four bytes of the hash of each id | folds and queries, to find the events with the ids of later batches |
 //! | events | all events as a batch has them or [column by column](super::section), and their [`Origins`] | folds, `check`, columns that were added later |
 
 use std::ops::Range;
@@ -309,10 +309,10 @@ impl<'r> Block<'r> {
         if is_whole { Ok(chunk) } else { Err(FinalError::Damaged) }
     }
 
-    /// Whether the [`short_key`] of some id passes a test.
-    pub(crate) fn has_key(&self, test: impl Fn(u32) -> bool) -> Result<bool, FinalError> {
+    /// The [`short_key`] of each id.
+    pub(crate) fn keys(&self) -> Result<Vec<u32>, FinalError> {
         let keys = self.section(self.start_of(usize::MAX), self.head.keys)?;
-        Ok(keys.as_chunks().0.iter().any(|key| test(u32::from_le_bytes(*key))))
+        Ok(keys.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect())
     }
 
     fn start_of_events(&self) -> usize {

@@ -97,7 +97,7 @@ impl IdCache {
             .any(|(_, cached)| Arc::strong_count(&cached.ids) > 1)
     }
 
-    /// The batches that a fold will read. It may need all that are near, unless it `trusts` the index.
+    /// The batches and parts that a fold may read. These are all that are near, unless it `trusts` the index.
     pub(super) fn needs(
         &self,
         job: JobId,
@@ -105,14 +105,18 @@ impl IdCache {
         fold: &Fold,
         trusts: bool,
     ) -> Vec<(Edge, Coverage)> {
-        let (mut needs, near) = fold.batches();
+        let (folded, near) = fold.batches();
         let ids = self
             .0
             .get(&(job, fold.has_mixed_keys()))
             .filter(|_| trusts)
             .and_then(|cached| cached.ids.try_lock().ok());
-        batch_set::extend(&mut needs, &ids.map(|ids| ids.lacking(slots, &near)).unwrap_or(near));
-        needs.into_iter().collect()
+        let mut all = match ids {
+            Some(ids) => ids.unknown(slots, near),
+            None => near,
+        };
+        batch_set::extend(&mut all, &folded);
+        all.into_iter().collect()
     }
 
     /// The task of a fold that lacks nothing of what it needs.

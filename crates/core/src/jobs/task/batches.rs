@@ -19,7 +19,7 @@ use cortado_stream::rekey::Rekeying;
 use cortado_stream::{Scan, SchemaSet, StreamPlan, VisitDelta, map_uncommitted, scan_slot};
 
 use crate::jobs::log::{BoundPlan, job_entry};
-use crate::storage::excerpt::home_of;
+use crate::storage::excerpt::{home_of, visit_block};
 use crate::storage::reading::{ScratchOf, Stop, read_entry};
 use crate::storage::record::Located;
 use crate::streams::task::shard_reader::ViewScan;
@@ -171,22 +171,10 @@ impl LoggedBatches<'_> {
         visit: VisitBlock<'_>,
     ) -> Result<(), FinalError> {
         let mut unreadable = Vec::new();
-        for located @ (key, record, _) in parts.iter().filter(|(.., slots)| slots.contains(slot)) {
-            let batch = (key.edge, key.number);
-            let visited = home_of(&(*key, *record, SlotSet::one(slot)), self.scratch.records)
-                .map(|read| visit(batch, &read));
-            match visited {
-                // The log's checksum decides whether the record is damaged.
-                None | Some(Err(FinalError::Damaged)) => {
-                    match read_entry(located, self.scratch.records) {
-                        Some(entry) => entry
-                            .delta(slot)
-                            .filter(|block| !block.is_empty())
-                            .map_or(Ok(()), |block| visit(batch, &in_memory(&block)))?,
-                        None => unreadable.push(*located),
-                    }
-                }
+        for located in parts.iter().filter(|(.., slots)| slots.contains(slot)) {
+            match visit_block(located, slot, self.scratch.records, visit) {
                 Some(visited) => visited?,
+                None => unreadable.push(*located),
             }
         }
         self.report(unreadable)

@@ -1,5 +1,6 @@
 //! The task that folds some slots of a stream, from this node's log.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,11 +11,12 @@ use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, EntryKey, Slot, SlotSet};
 use cortado_stream::compaction::PartNames;
 use cortado_stream::rekey::{RekeyedDeltas, Rekeying};
-use cortado_stream::{Batch, Deltas, SlotIds, Worker};
+use cortado_stream::{Batch, Deltas, SlotIds, VisitBlock, Worker, batch_set};
 use cortado_views::{FoldRequest, TreeError, fold_slots, fold_views};
 use cortado_windows::{Wanted, fold_windows};
 
 use crate::jobs::log::BoundPlan;
+use crate::storage::excerpt::visit_block;
 use crate::storage::reading::{Records, ScratchOf, Stop, for_each, read_entry};
 use crate::storage::record::Located;
 use crate::streams::log::StoredSet;
@@ -67,7 +69,7 @@ impl FoldTask {
         let mut ids = self.ids.lock().unwrap_or_else(PoisonError::into_inner);
         let Self { slots, memory, ids_memory, now, .. } = *self;
         let (deltas, scratch) =
-            (&Logged { task: self, records }, &ScratchOf { records, demand: None });
+            (&Logged { task: self, records, last: Cell::new(None) }, &ScratchOf { records, demand: None });
         let worker = Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now };
         let plain = |outputs: Vec<_>| Ok(Products::from(outputs));
         let outputs = match &self.target {
@@ -100,8 +102,10 @@ impl FoldTask {
             tracing::warn!(job = %self.plan.spec.job, %error, "ids of a stream are read from the log again");
         }
         if matches!(outputs, Err(FinalError::Damaged)) {
-            // All unreadable records are reported together, so that one fetch replaces them.
-            for_each(&self.entries, records, |_, _| Ok(()))?;
+            // All unreadable batches are reported together, so that one fetch replaces them. The parts are too many.
+            let is_suspect =
+                |entry: &&Located| !entry.0.edge.is_part() || deltas.last.get() == Some(batch_of(entry));
+            for_each(self.entries.iter().filter(is_suspect), records, |_, _| Ok(()))?;
             return Err(Stop::Unreadable(Vec::new()));
         }
         Ok(outputs??)
@@ -127,6 +131,17 @@ impl FoldTask {
 struct Logged<'l> {
     task: &'l FoldTask,
     records: &'l dyn Records,
+    /// The batch or part that was read last.
+    last: Cell<Option<Batch>>,
+}
+
+impl Logged<'_> {
+    fn entries_of(&self, batch: Batch) -> impl Iterator<Item = &Located> {
+        self.last.set(Some(batch));
+        let entries = &self.task.entries;
+        let rest = &entries[entries.partition_point(|entry| batch_of(entry) < batch)..];
+        rest.iter().take_while(move |entry| batch_of(entry) == batch)
+    }
 }
 
 fn batch_of((key, ..): &Located) -> Batch {
@@ -150,13 +165,19 @@ impl Deltas for Logged<'_> {
     }
 
     fn read(&self, batch: Batch) -> Result<Vec<(Slot, Bytes)>, FinalError> {
-        let entries = &self.task.entries;
-        let rest = &entries[entries.partition_point(|entry| batch_of(entry) < batch)..];
         let mut deltas = Vec::new();
-        for located in rest.iter().take_while(|entry| batch_of(entry) == batch) {
+        for located in self.entries_of(batch) {
             let entry = read_entry(located, self.records).ok_or(FinalError::Damaged)?;
             deltas.extend(entry.deltas().filter(|(slot, _)| located.2.contains(*slot)));
         }
         Ok(deltas)
+    }
+
+    fn block(&self, part: Edge, slot: Slot, visit: VisitBlock<'_>) -> Result<(), FinalError> {
+        assert!(batch_set::contains(&self.task.batches, (part, 0)), "a fold has all parts near it");
+        match self.entries_of((part, 0)).find(|(.., slots)| slots.contains(slot)) {
+            Some(located) => visit_block(located, slot, self.records, visit).ok_or(FinalError::Damaged)?,
+            None => Ok(()),
+        }
     }
 }

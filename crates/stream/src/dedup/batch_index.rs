@@ -1,4 +1,4 @@
-//! The id index of a slot: a size-tiered log-structured merge tree of the sightings of whole batches.
+//! The ids of a slot's batches: a size-tiered log-structured merge tree of their sightings.
 //!
 //! It is a cache. Each segment knows its batches, so the index can drop one that is cold, damaged or can't be
 //! written. The next fold that needs these batches reads them from the log again.
@@ -9,8 +9,8 @@ use std::time::Duration;
 use cortado_engine::{Scratch, ScratchError};
 use cortado_protocol::view::BatchSet;
 
-use super::filter::Filter;
-use super::run::{Run, merged};
+use super::filter::{Filter, shrink};
+use super::run::{Run, merged, with_id};
 use super::sighting::{IdHash, Sighting};
 use crate::batch_set::{contains, extend, intersects, minus};
 
@@ -27,7 +27,7 @@ const EDGE_BYTES: usize = 96;
 
 /// The sightings of some batches, on disk.
 struct Segment {
-    run: Run,
+    run: Run<Sighting>,
     filter: Filter,
     batches: BatchSet,
     /// When a fold last needed one of the batches.
@@ -42,7 +42,7 @@ impl Segment {
 
 /// The sightings of one slot by id, as far as they are cached.
 #[derive(Default)]
-pub(crate) struct IdIndex {
+pub(crate) struct BatchIndex {
     /// The newest sightings and their batches.
     recent: Vec<Sighting>,
     recent_batches: BatchSet,
@@ -57,13 +57,13 @@ pub(crate) struct IdIndex {
     /// When the last fold began, and the bytes of memory that it allowed.
     used: Duration,
     memory: usize,
-    /// All batches and parts of a stream without a horizon. No segment of it gets cold, so new ones leave others out.
+    /// All batches of a stream without a horizon. No segment of it gets cold, so new ones leave others out.
     pub(super) live: Option<Arc<BatchSet>>,
     /// Why a segment was lost.
     pub(super) error: Option<ScratchError>,
 }
 
-impl IdIndex {
+impl BatchIndex {
     /// The batches that it has.
     pub(crate) fn batches(&self) -> &BatchSet {
         &self.batches
@@ -107,12 +107,7 @@ impl IdIndex {
         let (older, newer) = self.recent.split_at_mut(self.merged);
         newer.sort();
         for sorted in [older, newer] {
-            for id in ids {
-                let rest = &sorted[sorted.partition_point(|sighting| sighting.id < *id)..];
-                rest.iter()
-                    .take_while(|sighting| sighting.id == *id)
-                    .for_each(|sighting| visit(*sighting));
-            }
+            ids.iter().flat_map(|id| with_id(sorted, *id)).for_each(&mut *visit);
         }
         let mut lost = None;
         self.segments.retain(|Segment { run, filter, used, .. }| {
@@ -196,16 +191,9 @@ impl IdIndex {
         Ok(Segment { run, filter, batches, used: self.used })
     }
 
-    /// Halves filters until the index fits its memory: cold ones first, then all alike.
     fn shrink(&mut self) {
-        while self.bytes() > self.memory {
-            let large = self.segments.iter_mut().filter(|segment| segment.filter.can_halve());
-            let Some(next) = large.min_by_key(|segment| (segment.used, segment.filter.halvings()))
-            else {
-                return;
-            };
-            next.filter.halve();
-        }
+        let excess = self.bytes().saturating_sub(self.memory);
+        shrink(self.segments.iter_mut().map(|segment| (segment.used, &mut segment.filter)), excess);
     }
 
     fn lose(&mut self, error: ScratchError) {
@@ -226,6 +214,7 @@ mod tests {
     use cortado_protocol::{Coverage, Edge};
 
     use super::*;
+    use crate::dedup::run::Record;
 
     const EDGE: Edge = Edge(7);
     const BATCH: u32 = 1_000;
@@ -251,11 +240,11 @@ mod tests {
         }
     }
 
-    fn add(index: &mut IdIndex, batch: u64, disk: &MemoryScratch) {
+    fn add(index: &mut BatchIndex, batch: u64, disk: &MemoryScratch) {
         index.insert(&batches(batch, batch + 1), (0..BATCH).map(|at| sighting(batch, at)), disk);
     }
 
-    fn finds(index: &mut IdIndex, wanted: Sighting) -> bool {
+    fn finds(index: &mut BatchIndex, wanted: Sighting) -> bool {
         let mut found = Vec::new();
         index.find(&[wanted.id], &mut |sighting| found.push(sighting));
         found == [wanted]
@@ -264,7 +253,7 @@ mod tests {
     #[test]
     fn an_id_on_disk_takes_about_two_bytes_of_memory_or_less_if_that_is_short() {
         let (mut index, disk, all) =
-            (IdIndex::default(), MemoryScratch::new(1 << 30), batches(0, 170));
+            (BatchIndex::default(), MemoryScratch::new(1 << 30), batches(0, 170));
         index.begin(&all, Duration::ZERO, 1 << 30);
         (0..170).for_each(|batch| add(&mut index, batch, &disk));
         assert_eq!(index.segments.len(), 3, "eight of ten are merged");
@@ -277,7 +266,7 @@ mod tests {
 
     #[test]
     fn single_ids_are_found_at_once_and_merged_seldom() {
-        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        let (mut index, disk) = (BatchIndex::default(), MemoryScratch::new(1 << 30));
         index.begin(&batches(0, 1_000), Duration::ZERO, 1 << 30);
         for batch in 0..1_000 {
             index.insert(&batches(batch, batch + 1), [sighting(batch, 0)].into_iter(), &disk);
@@ -288,7 +277,7 @@ mod tests {
 
     #[test]
     fn without_a_horizon_the_disk_holds_few_ids_of_batches_that_parts_have_replaced() {
-        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        let (mut index, disk) = (BatchIndex::default(), MemoryScratch::new(1 << 30));
         for batch in 0..200 {
             let mut live = batches(batch, batch + 1);
             extend(&mut live, &batches(0, 1));
@@ -302,7 +291,7 @@ mod tests {
 
     #[test]
     fn the_disk_holds_little_more_than_the_horizon() {
-        let (mut index, disk) = (IdIndex::default(), MemoryScratch::new(1 << 30));
+        let (mut index, disk) = (BatchIndex::default(), MemoryScratch::new(1 << 30));
         for batch in 0..200_u64 {
             let (first, now) = (batch.saturating_sub(20), Duration::from_secs(batch));
             index.begin(&batches(first, batch + 1), now, 100_000);
@@ -311,7 +300,7 @@ mod tests {
             assert!(finds(&mut index, sighting(first, 0)));
             assert!(
                 disk.used()
-                    < 30 * (size_of::<super::super::sighting::Record>() + 2) * BATCH as usize,
+                    < 30 * (Sighting::BYTES + 2) * BATCH as usize,
                 "{batch}: {}",
                 disk.used()
             );
