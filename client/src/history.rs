@@ -333,7 +333,9 @@ pub async fn recount<'p>(
     cut: &Cut,
     mut count: Recount<'p>,
 ) -> Result<(Recounted<'p>, Stood), Error> {
-    let stood = all_events(cluster, job, (Cut::default(), cut), |publisher, events, _| {
+    let date = crate::views::epochs(cluster, job, count.plan()).await?;
+    let stood = all_events(cluster, job, (Cut::default(), cut), |publisher, mut events, _| {
+        date(publisher.edge(), &mut events);
         let add = |event: &StoredEvent| count.add(publisher.edge(), event);
         let added = events.iter().try_for_each(add);
         added.map_err(|error| Error::Incomplete(error.to_string()))

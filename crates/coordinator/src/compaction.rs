@@ -139,7 +139,7 @@ impl Stream {
         PartTerms {
             retired_ms,
             erased_ms: self.erased_ms(),
-            kept_ms: kept_ms(&self.plan, retired_ms, &self.state.epochs()),
+            kept_ms: kept_ms(&self.plan, retired_ms, self.state.epochs()),
             step_ms: self.plan.retention_step_ms(),
             block_bytes: (ENTRY_BYTES / 2 / self.slots.len().max(1)).min(BATCH_BYTES),
             letters: compacting.letters.clone(),
@@ -179,13 +179,7 @@ impl Stream {
             return self.assemble(facts, out, job, Vec::new());
         }
         let panes = self.state.index.all_panes();
-        let request = self.fold_request(
-            facts.jobs[job].stream(),
-            (cut, self.state.epochs()),
-            batches,
-            &panes,
-            scope,
-        );
+        let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
         let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = Some(Destination::Parts(step.names));

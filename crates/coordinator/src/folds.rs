@@ -3,7 +3,6 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use cortado_core::coordinator::{Facts, StreamLog};
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Edge, JobId, SlotSet};
 use cortado_stream::Cut;
@@ -49,7 +48,7 @@ impl Stream {
     pub(super) fn fold_request(
         &self,
         log: &StreamLog,
-        (cut, epochs): (Cut, Epochs),
+        cut: Cut,
         batches: BatchSet,
         panes: &BTreeSet<i64>,
         scope: Scope,
@@ -57,7 +56,7 @@ impl Stream {
         let near = self.state.near_batches(&self.plan, panes, &batches, &cut);
         let near =
             self.state.mark_mixed_keys(log, &self.plan, near, matches!(scope, Scope::Compact(_)));
-        let schema_set = log.newest_set().unwrap_or(0);
+        let (schema_set, epochs) = (log.newest_set().unwrap_or(0), self.state.epochs().clone());
         FoldRequest { cut, batches, near, epochs, scope, schema_set, views: Vec::new() }
     }
 

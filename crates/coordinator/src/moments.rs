@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::Position;
 use cortado_stream::Cut;
 
@@ -35,7 +34,6 @@ pub(super) struct Moment {
     pub(super) cut: Cut,
     pub(super) checkpoint: Option<i64>,
     pub(super) from_ms: Option<i64>,
-    pub(super) epochs: Epochs,
     /// The events that count in each pane, by its start.
     pub(super) counted: Vec<(i64, u64)>,
 }

@@ -51,7 +51,7 @@ impl Stream {
         }
         let mut slots = Box::new(SlotRound::windows(self.slots, frame::to_postcard(&round.wanted)));
         slots.ask(facts, out, job);
-        self.step = Step::Fold { slots, then: Folded::Round(round) };
+        self.step = Step::Fold { slots, then: Folded::Round(Box::new(round)) };
         true
     }
 
@@ -70,7 +70,9 @@ impl Stream {
     ) -> (Option<i64>, Option<i64>) {
         let watermark =
             self.state.watermark(log, &self.plan, facts.now).filter(|_| !self.plan.has_columns());
-        let frozen = facts.retention.promised(job);
+        // Without a horizon, the next checkpoint may change what counts in any window.
+        let awaits_epoch = !self.plan.has_horizon() && self.row_ballot(facts, job).is_none();
+        let frozen = if awaits_epoch { Some(i64::MAX) } else { facts.retention.promised(job) };
         self.rounds.expect(facts.now, self.state.index.closable(&self.plan, watermark, frozen));
         (watermark, frozen)
     }
@@ -86,7 +88,7 @@ impl Stream {
         if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
             let parts = slots.done.into_iter().collect();
             match then {
-                Folded::Round(round) => self.publish(facts, out, job, round, parts),
+                Folded::Round(round) => self.publish(facts, out, job, *round, parts),
                 Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, parts),
                 Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
             }

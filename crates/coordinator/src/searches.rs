@@ -94,7 +94,7 @@ impl Stream {
             cut,
             batches: BatchSet::new(),
             near: self.state.mark_mixed_keys(log, &self.plan, near, true),
-            epochs: self.state.epochs(),
+            epochs: self.state.epochs().clone(),
             scope: Scope::Find(probes.to_vec(), end),
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),

@@ -6,7 +6,6 @@ use std::ops::Range;
 use bytes::Bytes;
 use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::gaps::LateGaps;
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_protocol::{JobId, NodeId};
@@ -187,7 +186,6 @@ impl Stream {
             cut: cut.clone(),
             checkpoint: self.state.gone_before(),
             from_ms: snapshot.from_ms,
-            epochs: snapshot.epochs.clone(),
             counted,
         }
     }
@@ -208,7 +206,7 @@ impl Stream {
         } else {
             self.state.index.valid_in(&events.times)
         };
-        Some(Snapshot { counted, epochs: moment.epochs.clone(), ..events })
+        Some(Snapshot { counted, ..events })
     }
 
     /// What all queries wait for, if anything.
@@ -244,7 +242,7 @@ impl Stream {
             unknown: BTreeMap::new(),
             failed: BTreeMap::new(),
             conflicts: LateGaps::default(),
-            epochs: Epochs::default(),
+            epochs: self.state.epochs().clone(),
             outbox: None,
         }
     }
@@ -292,7 +290,6 @@ impl Stream {
             failed: failed.filter(|(_, failed)| !failed.is_empty()).collect(),
             counted: counted.sum(),
             conflicts: LateGaps { all: manifest.conflicts.clone(), ..LateGaps::default() },
-            epochs: manifest.epochs.clone(),
             views: statuses(log, manifest),
             unknown: unknown.map(|(view, tree)| (*view, tree.unknown().to_vec())).collect(),
             ..events

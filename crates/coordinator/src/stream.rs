@@ -185,7 +185,7 @@ pub(super) enum Step {
 /// The purpose of a fold.
 pub(super) enum Folded {
     /// Windows are published.
-    Round(Round),
+    Round(Box<Round>),
     /// Rows are made for events that came too late.
     Late(LateEvents),
     /// Views take in events.

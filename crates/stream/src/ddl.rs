@@ -4,7 +4,7 @@ use cortado_engine::CompileError;
 use cortado_engine::sql::{
     Check, NewStream, Parameter, Setting, StreamChange, StreamColumn, add_check, quoted,
 };
-use cortado_engine::view::{EventColumn, ValueReader};
+use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
 use serde::Serialize;
 use toml::{Table, Value};
@@ -67,11 +67,7 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
             return Err(format!("the option '{key}' is given twice").into());
         }
     }
-    let columns = new.columns.iter().map(|column| ColumnTable {
-        required: column.not_null.unwrap_or_else(|| is_amount(column)),
-        ..table_of(column)
-    });
-    let columns = Vec::from_iter(columns);
+    let columns = Vec::from_iter(new.columns.iter().map(table_of));
     if let Some(column) = new.columns.iter().find(|column| column.defaults_to_now) {
         time.entry("field").or_insert_with(|| column.name.as_str().into());
     }
@@ -89,12 +85,6 @@ pub fn plan_of(new: &NewStream) -> Result<String, CompileError> {
         add_check(&mut written.checks, check, &new.name, &typed).map_err(|error| error.message)?;
     }
     Ok(written.checked()?.0)
-}
-
-/// Whether a column has numbers and no default. A sum would hide that an event lacks one.
-fn is_amount(column: &StreamColumn) -> bool {
-    column.default.is_none()
-        && ValueReader::new(&column.ty, None, None).is_ok_and(|reader| reader.ty().is_number())
 }
 
 /// The `CREATE STREAM` that gives the text of a plan again, with the columns that the stream has now. `None` if only a
@@ -129,7 +119,8 @@ pub fn statement_of(name: &str, plan: &str, columns: &Columns) -> Option<String>
 }
 
 fn column_text(table: &ColumnTable, column: &Column) -> String {
-    let ColumnTable { name, path, required, format, zone, default, .. } = table;
+    let (ColumnTable { name, path, format, zone, default, .. }, required) =
+        (table, column.is_required());
     let details = [
         path.as_ref().map(|path| format!(" AS ({})", literal(path))),
         format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
@@ -195,7 +186,7 @@ pub fn alter(
         }
         StreamChange::AllowNull(name) => {
             let at = place_of(tables, name)?;
-            tables[at].required = false;
+            tables[at].required = None;
         }
         StreamChange::DropCheck(name) => {
             let at = file.checks.iter().position(|check| check.name == *name);
@@ -248,7 +239,7 @@ fn table_of(column: &StreamColumn) -> ColumnTable {
     let StreamColumn { name, ty, path, not_null, default, defaults_to_now, format, zone } =
         column.clone();
     let default = defaults_to_now.then(|| NOW.to_owned()).or(default);
-    ColumnTable { name, ty, path, required: not_null == Some(true), format, zone, default }
+    ColumnTable { name, ty, path, required: not_null, format, zone, default }
 }
 
 fn place_of(columns: &[ColumnTable], name: &str) -> Result<usize, CompileError> {

@@ -196,7 +196,9 @@ impl<'w> Worker<'w> {
         let read_keys = |part| {
             let mut keys = Vec::new();
             scratch.between()?;
-            deltas.block(part, slot, &mut |_, read| Block::open(read)?.keys().map(|all| keys = all))?;
+            deltas.block(part, slot, &mut |_, read| {
+                Block::open(read)?.keys().map(|all| keys = all)
+            })?;
             Ok(keys)
         };
         let index = &mut self.ids.of(slot).parts;
@@ -213,7 +215,11 @@ impl<'w> Worker<'w> {
     }
 
     /// Finds the events of other batches with these ids.
-    fn search_batches(&mut self, dedups: &mut [Dedup<'_>], near: &BatchSet) -> Result<(), FinalError> {
+    fn search_batches(
+        &mut self,
+        dedups: &mut [Dedup<'_>],
+        near: &BatchSet,
+    ) -> Result<(), FinalError> {
         let mut lacking = BatchSet::new();
         for (slot, dedup) in self.slots.iter().zip(&mut *dedups) {
             extend(&mut lacking, &dedup.search(near, &mut self.ids.of(slot).batches, self.scratch));

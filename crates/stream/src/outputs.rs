@@ -152,10 +152,11 @@ impl OutputBatch {
         frame::to_postcard(self)
     }
 
-    /// The parts that its checkpoint lists, if that knows of any.
+    /// The parts and the epochs that its checkpoint lists, if that knows of any.
     pub(crate) fn directory(&self) -> Option<Compressed> {
-        let compacted = &self.retired.as_ref()?.compacted;
-        (*compacted != Compacted::default()).then(|| Compressed::of(compacted))
+        let Checkpoint { compacted, epochs, .. } = &**self.retired.as_ref()?;
+        let knows_any = *compacted != Compacted::default() || !epochs.is_first();
+        knows_any.then(|| Compressed::with_tail(compacted, epochs))
     }
 
     pub(crate) fn with_directory(
@@ -163,7 +164,8 @@ impl OutputBatch {
         directory: Option<Compressed>,
     ) -> Result<Self, FrameError> {
         if let Some((checkpoint, directory)) = self.retired.as_mut().zip(directory) {
-            checkpoint.compacted = directory.value()?;
+            (checkpoint.compacted, checkpoint.epochs) =
+                frame::with_optional_tail(&directory.bytes()?)?;
         }
         Ok(self)
     }

@@ -174,7 +174,7 @@ impl StreamPlan {
         }
         let column = |table: toml::Spanned<ColumnTable>| {
             let here = place(table.span());
-            Column::new(table.into_inner()).map_err(here)
+            Column::new(table.into_inner()).map(|column| column.in_plan(rules)).map_err(here)
         };
         let mut columns = columns.into_iter().map(column).collect::<Result<Vec<_>, _>>()?;
         let (time, time_column) = EventTime::new(stream.time.get_ref(), &mut columns, rules)
@@ -263,8 +263,7 @@ impl StreamPlan {
         };
         let Retention { lateness_ms, horizon_ms, retention_ms, step_ms, shortest_ms } =
             Retention::new(&stream, &mut checked, &alarms).map_err(here)?;
-        let has_horizon =
-            stream.horizon.is_some() || !has_columns || id.fields().is_empty() || rules < Rules::V4;
+        let has_horizon = stream.horizon.is_some() || rules < Rules::V4;
         let horizon_ms = if has_horizon { horizon_ms } else { NO_HORIZON_MS };
         Ok(Self(Arc::new(Checked {
             source: (text.to_owned(), rules),
@@ -444,9 +443,15 @@ impl StreamPlan {
 
     /// The length of a span in which ids are looked for, in milliseconds: a multiple of the length of
     /// windows of the plan's first kind.
-    pub fn id_span_ms(&self) -> i64 {
+    fn id_span_ms(&self) -> i64 {
         let every = self.0.windows[0].every_ms;
         (self.0.horizon_ms / ID_SPANS / every).max(1).saturating_mul(every)
+    }
+
+    /// The start of the span of ids that has a time. A stream without a horizon has only one span.
+    #[must_use]
+    pub fn id_span_of(&self, at_ms: i64) -> i64 {
+        if self.has_horizon() { start_of(at_ms, self.id_span_ms()) } else { i64::MIN }
     }
 
     /// The span of ids that starts then, in milliseconds since the Unix epoch.
@@ -534,6 +539,13 @@ impl StreamPlan {
     #[must_use]
     pub fn last_end_by(&self, at_ms: i64) -> i64 {
         self.0.windows.iter().map(|window| start_of(at_ms, window.every_ms)).max().unwrap_or(at_ms)
+    }
+
+    /// The first time that lies in a kept window, when those that end by `retired_ms` are retired.
+    #[must_use]
+    pub fn first_kept_after(&self, retired_ms: i64) -> i64 {
+        let starts = self.0.windows.iter().map(|window| start_of(retired_ms, window.every_ms));
+        starts.min().unwrap_or(retired_ms)
     }
 
     /// When the span of a roll-up ends, in milliseconds since the Unix epoch.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
+use cortado_protocol::epochs::Arrival;
 use cortado_protocol::stream::{Place, StoredEvent};
 use cortado_protocol::{Edge, Rules, content_hash, wide_hash};
 use serde_json::{Map, Value};
@@ -18,19 +19,30 @@ use crate::rows::{metric_id, stats_of, tell};
 use crate::schema::SchemaSet;
 use crate::texts::Interned;
 use crate::time::{parse_time, time_text};
+use crate::untimed;
 
 /// An event in one window.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Seen {
     window: WindowKey,
-    /// A hash of its id.
-    id: u128,
-    at_ms: i64,
-    place: Place,
-    content: u64,
+    event: Sent,
     /// The number of the texts by which it is counted.
     group: u32,
     paths: u32,
+}
+
+/// An event. Those of one id are in the order in which they may count.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Sent {
+    /// A hash of its id.
+    id: u128,
+    /// Its time, unless its stream has no horizon.
+    rank: Result<Arrival, i64>,
+    place: Place,
+    at_ms: i64,
+    content: u64,
+    /// Whether its part says that it does not count.
+    is_outranked: bool,
 }
 
 /// An event that can't be counted, although the ledgers keep only valid ones.
@@ -43,10 +55,10 @@ pub struct NotValid {
     pub why: String,
 }
 
-/// The events with an id that lies in several windows: their times, places and contents.
-type Elsewhere = BTreeMap<u128, Vec<(i64, Place, u64)>>;
+/// The events with an id that lies in several windows. Without a horizon, those of each id that has several.
+type Elsewhere = BTreeMap<u128, Vec<Sent>>;
 
-/// The second count in progress. An event takes about 100 bytes.
+/// The second count in progress. An event takes about 130 bytes.
 pub struct Recount<'p> {
     plan: &'p StreamPlan,
     /// Only windows that start in this range are counted, in milliseconds since the Unix epoch.
@@ -54,8 +66,8 @@ pub struct Recount<'p> {
     /// The metric whose events are listed by id.
     traced: Option<String>,
     seen: Vec<Seen>,
-    /// Events before the range that may precede others in it: hash of the id, time, place and content.
-    before: Vec<(u128, i64, Place, u64)>,
+    /// Events outside of the range that may precede others in it.
+    outside: Vec<Sent>,
     elsewhere: Elsewhere,
     groups: Interned<[String]>,
     paths: Interned<[String]>,
@@ -71,12 +83,18 @@ impl<'p> Recount<'p> {
             range,
             traced: None,
             seen: Vec::new(),
-            before: Vec::new(),
+            outside: Vec::new(),
             elsewhere: Elsewhere::new(),
             groups: Interned::default(),
             paths: Interned::default(),
             names: HashMap::new(),
         }
+    }
+
+    /// The plan of its stream.
+    #[must_use]
+    pub fn plan(&self) -> &'p StreamPlan {
+        self.plan
     }
 
     /// Also lists the ids of the events that add to this metric.
@@ -114,6 +132,9 @@ impl<'p> Recount<'p> {
         {
             self.names.insert(id, event.id.clone());
         }
+        let (rank, is_outranked) = (event.terms.arrival.ok_or(at_ms), event.terms.is_outranked);
+        let content = if rank.is_ok() { untimed(event.content) } else { content };
+        let event = Sent { id, rank, place, at_ms, content, is_outranked };
         let (paths, none) = (self.paths.number(&paths), self.paths.number(&[]));
 
         let mut keys = keys.as_slice();
@@ -126,12 +147,13 @@ impl<'p> Recount<'p> {
             let paths = if number == 0 { paths } else { none };
             if self.range.contains(&start) {
                 let window = (number as u16, start);
-                self.seen.push(Seen { window, id, at_ms, place, content, group, paths });
+                self.seen.push(Seen { window, event, group, paths });
             } else if number == 0
-                && (self.range.start.saturating_sub(self.plan.reach_ms())..self.range.start)
-                    .contains(&start)
+                && (rank.is_ok()
+                    || (self.range.start.saturating_sub(self.plan.reach_ms())..self.range.start)
+                        .contains(&start))
             {
-                self.before.push((id, at_ms, place, content));
+                self.outside.push(event);
             }
         }
         Ok(())
@@ -146,20 +168,18 @@ impl<'p> Recount<'p> {
         let mut several = BTreeSet::new();
         let every = self.plan.shortest_ms();
         let first = || self.seen.iter().take_while(|seen| seen.window.0 == 0);
-        let all = || {
-            let of_range = first().map(|seen| (seen.id, seen.at_ms, seen.place, seen.content));
-            self.before.iter().copied().chain(of_range)
-        };
-        for (id, at_ms, ..) in all() {
-            let window = start_of(at_ms, every);
-            if *windows.entry(id).or_insert(window) != window {
-                several.insert(id);
+        let all = || self.outside.iter().chain(first().map(|seen| &seen.event));
+        for Sent { id, at_ms, rank, .. } in all() {
+            let window = start_of(*at_ms, every);
+            if windows.insert(*id, window).is_some_and(|other| other != window || rank.is_ok()) {
+                several.insert(*id);
             }
         }
         let mut elsewhere = Elsewhere::new();
-        for (id, at_ms, place, content) in all().filter(|(id, ..)| several.contains(id)) {
-            elsewhere.entry(id).or_default().push((at_ms, place, content));
+        for event in all().filter(|event| several.contains(&event.id)) {
+            elsewhere.entry(event.id).or_default().push(*event);
         }
+        elsewhere.values_mut().for_each(|events| events.sort_unstable());
         self.elsewhere = elsewhere;
         Recounted(self)
     }
@@ -228,6 +248,8 @@ struct Window {
     counts: BTreeMap<Vec<String>, u64>,
     duplicates: u64,
     conflicts: u64,
+    /// Whether the original of a repeat may be gone. Then nothing tells whether that was a duplicate or a conflict.
+    lacks_originals: bool,
     paths: BTreeMap<String, u64>,
 }
 
@@ -253,25 +275,34 @@ pub struct Recounted<'p>(Recount<'p>);
 
 impl Recounted<'_> {
     /// The events of a window that a cut includes. Copies are adjacent, and the counted one is first, if one
-    /// counts, because events are sorted by time and place.
+    /// counts, because events are sorted by their ranks.
     fn seen(&self, key: WindowKey, cut: &Cut) -> impl Iterator<Item = &Seen> {
         let all = &self.0.seen;
         let from = all.partition_point(|seen| seen.window < key);
         let of_window = all[from..].iter().take_while(move |seen| seen.window == key);
-        of_window.filter(move |seen| cut.has(seen.place.edge, seen.place.batch))
+        of_window.filter(move |seen| cut.has(seen.event.place.edge, seen.event.place.batch))
     }
 
-    /// The content of the first event of another window that precedes an event closely, if a cut includes one.
-    fn preceding(&self, seen: &Seen, cut: &Cut) -> Option<u64> {
-        let close = seen.at_ms.saturating_sub(self.0.plan.horizon_ms())..seen.window.1;
-        let others = self.0.elsewhere.get(&seen.id)?.iter();
-        let others =
-            others.filter(|(at_ms, at, _)| close.contains(at_ms) && cut.has(at.edge, at.batch));
-        others.min().map(|(.., content)| *content)
+    /// The first event of a cut that keeps one from counting. With a horizon, only of another window.
+    fn preceding(&self, Seen { event, window, .. }: &Seen, cut: Option<&Cut>) -> Option<&Sent> {
+        let times = match event.rank {
+            Ok(arrival) => arrival.since_ms..i64::MAX,
+            Err(at_ms) => at_ms.saturating_sub(self.0.plan.horizon_ms())..window.1,
+        };
+        let mut earlier =
+            self.0.elsewhere.get(&event.id)?.iter().take_while(|other| *other < event);
+        earlier.find(|Sent { at_ms, place, .. }| {
+            times.contains(at_ms) && cut.is_none_or(|cut| cut.has(place.edge, place.batch))
+        })
+    }
+
+    /// Whether only its part speaks against an event, since its original is retired and gone.
+    fn has_lost_original(&self, seen: &Seen) -> bool {
+        seen.event.is_outranked && self.preceding(seen, None).is_none()
     }
 
     fn comes_late(&self, seen: &Seen, cut: &Cut) -> bool {
-        self.preceding(seen, cut).is_some()
+        self.preceding(seen, Some(cut)).is_some() || self.has_lost_original(seen)
     }
 
     /// A window as of a cut.
@@ -280,11 +311,15 @@ impl Recounted<'_> {
         // The last id, and the content of its first event.
         let mut first: Option<(u128, u64)> = None;
         for seen in self.seen(key, cut) {
-            let known = first.filter(|(id, _)| *id == seen.id).map(|(_, content)| content);
-            let before = known.or_else(|| self.preceding(seen, cut));
-            first = Some((seen.id, before.unwrap_or(seen.content)));
+            let Sent { id, rank, content: own, .. } = seen.event;
+            let known = first.filter(|(other, _)| *other == id && rank.is_err());
+            let original = self.preceding(seen, Some(cut));
+            let before = known.map(|(_, content)| content).or(original.map(|other| other.content));
+            let before = before.or(self.has_lost_original(seen).then_some(own));
+            first = Some((id, before.unwrap_or(own)));
+            window.lacks_originals |= original.unwrap_or(&seen.event).is_outranked;
             match before {
-                Some(content) if content == seen.content => window.duplicates += 1,
+                Some(content) if content == own => window.duplicates += 1,
                 Some(_) => window.conflicts += 1,
                 None => {
                     let group = self.0.groups.value(seen.group).to_vec();
@@ -307,7 +342,12 @@ impl Recounted<'_> {
         let windows = last_windows(plan, rows);
         let mut sums: BTreeMap<WindowKey, BTreeMap<String, u64>> = BTreeMap::new();
         for (key, row) in windows.iter().filter(|((_, start), _)| range.contains(start)) {
-            let window = self.window(*key, &row.cut);
+            let mut window = self.window(*key, &row.cut);
+            if window.lacks_originals {
+                let repeats = window.duplicates + window.conflicts;
+                window.conflicts = row.row["conflicts"].as_u64().unwrap_or_default().min(repeats);
+                window.duplicates = repeats - window.conflicts;
+            }
             done.windows += 1;
             if key.0 == 0 {
                 done.counted += window.total();
@@ -330,7 +370,7 @@ impl Recounted<'_> {
         let first = seen.iter().take_while(|seen| seen.window.0 == 0);
         let included = |seen: &&Seen| {
             let row = windows.get(&seen.window);
-            row.is_some_and(|row| row.cut.has(seen.place.edge, seen.place.batch))
+            row.is_some_and(|row| row.cut.has(seen.event.place.edge, seen.event.place.batch))
         };
         done.open = first.filter(|seen| !included(seen)).count() as u64;
         self.compare_ids(&windows, &mut done);
@@ -341,22 +381,22 @@ impl Recounted<'_> {
     /// Finds ids that count twice, in windows whose revisions include different batches.
     fn compare_ids(&self, windows: &BTreeMap<WindowKey, &RowAt>, done: &mut Comparison) {
         let plan = self.0.plan;
-        for (id, places) in &self.0.elsewhere {
+        for (id, events) in &self.0.elsewhere {
             let starts: BTreeSet<_> =
-                places.iter().map(|(at_ms, ..)| plan.window_start(*at_ms)).collect();
+                events.iter().map(|event| plan.window_start(event.at_ms)).collect();
             let mut before: Option<&Seen> = None;
             for start in starts {
                 let Some(row) = windows.get(&(0, start)) else { continue };
                 let mut of_window = self.seen((0, start), &row.cut);
-                let counts = of_window.find(|seen| seen.id == *id);
+                let counts = of_window.find(|seen| seen.event.id == *id);
                 let Some(counts) = counts.filter(|seen| !self.comes_late(seen, &row.cut)) else {
                     continue;
                 };
                 if let Some(before) = before
-                    && counts.at_ms.saturating_sub(before.at_ms) <= plan.horizon_ms()
+                    && counts.event.at_ms.saturating_sub(before.event.at_ms) <= plan.horizon_ms()
                 {
                     let what = "an event that counts in two windows".to_owned();
-                    let place = |seen: &Seen| Value::String(seen.place.to_text());
+                    let place = |seen: &Seen| Value::String(seen.event.place.to_text());
                     let (published, recounted) = (place(counts), place(before));
                     done.differences.push(Difference { what, published, recounted });
                 }
@@ -427,12 +467,14 @@ impl Recounted<'_> {
             // A contradicting event may belong to another metric than the counted one.
             let mut before = None;
             for seen in self.seen(*key, &row.cut) {
-                if before.replace(seen.id) == Some(seen.id) || self.comes_late(seen, &row.cut) {
+                if before.replace(seen.event.id) == Some(seen.event.id)
+                    || self.comes_late(seen, &row.cut)
+                {
                     continue;
                 }
                 let paths = self.0.paths.value(seen.paths);
                 if metrics_of(plan, paths, seen.window.1).any(|id| id == *metric) {
-                    ids.extend(names.get(&seen.id).map(String::as_str));
+                    ids.extend(names.get(&seen.event.id).map(String::as_str));
                 }
             }
         }
@@ -444,7 +486,7 @@ impl Recounted<'_> {
     pub fn rows(&self) -> impl Iterator<Item = (String, Map<String, Value>)> {
         let mut all = Cut::default();
         for seen in &self.0.seen {
-            all.include(seen.place.edge, seen.place.batch + 1);
+            all.include(seen.event.place.edge, seen.event.place.batch + 1);
         }
         let keys: BTreeSet<_> = self.0.seen.iter().map(|seen| seen.window).collect();
         keys.into_iter().map(move |key| {

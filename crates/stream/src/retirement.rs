@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::Edge;
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Cursor, Floors};
 use serde::{Deserialize, Serialize};
@@ -53,6 +54,9 @@ pub struct Checkpoint {
     /// The parts. They are encoded behind the checkpoint's batch.
     #[serde(skip)]
     pub compacted: Compacted,
+    /// The epochs of the batches, if the stream has no horizon. They are encoded behind the parts.
+    #[serde(skip)]
+    pub epochs: Epochs,
 }
 
 /// The contribution of retired windows to a span of a roll-up.

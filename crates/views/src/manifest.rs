@@ -10,7 +10,6 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_engine::view::Lineage;
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::{BatchSet, FailedEvents, Succession, ViewId, ViewStatus};
 use cortado_protocol::{Coverage, frame};
@@ -77,9 +76,6 @@ pub struct Manifest {
     /// The times of all events that have become conflicts. They are stored in the newest format.
     #[serde(skip)]
     pub conflicts: LateTimes,
-    /// The epochs of the batches, if the stream has no horizon. They are stored in the newest format.
-    #[serde(skip)]
-    pub epochs: Epochs,
     /// How far the views are with getting shards.
     #[serde(skip)]
     pub resharding: Resharding,
@@ -144,8 +140,8 @@ impl Manifest {
             (*view, (tree.lacking.clone(), tree.unmatched.clone(), tree.marks.clone()))
         });
         let lacking = lacking.filter(|(_, lacks)| *lacks != Default::default()).collect();
-        let (conflicts, epochs) = (self.conflicts.clone(), self.epochs.clone());
-        Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking, conflicts, epochs })))
+        let conflicts = self.conflicts.clone();
+        Compressed::of(&(self, Format::oldest_for(FieldsV26 { v25, lacking, conflicts })))
     }
 
     /// Reads what [`Manifest::pack`] has made.
@@ -156,7 +152,7 @@ impl Manifest {
         let bytes = packed.bytes()?;
         let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let FieldsV26 { v25, mut lacking, conflicts, epochs } = Format::decode(rest)?.into_newest();
+        let FieldsV26 { v25, mut lacking, conflicts } = Format::decode(rest)?.into_newest();
         let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } = v25;
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
@@ -170,7 +166,7 @@ impl Manifest {
         if let Some(repair) = manifest.refolds.front_mut() {
             repair.keys = repaired;
         }
-        Ok(Self { statements, forgettings, shards, conflicts, epochs, ..manifest })
+        Ok(Self { statements, forgettings, shards, conflicts, ..manifest })
     }
 
     /// A number that grows whenever values are deleted.

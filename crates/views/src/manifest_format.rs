@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use cortado_engine::view::Lineage;
-use cortado_protocol::epochs::Epochs;
 use cortado_protocol::frame::{self, FrameError};
 use cortado_protocol::stream::LateTimes;
 use cortado_protocol::view::ViewId;
@@ -60,15 +59,12 @@ pub(crate) struct FieldsV26 {
     pub(crate) lacking: BTreeMap<ViewId, (Lacking, Unmatched, Marks)>,
     /// See [`Manifest::conflicts`](crate::Manifest::conflicts).
     pub(crate) conflicts: LateTimes,
-    /// See [`Manifest::epochs`](crate::Manifest::epochs).
-    pub(crate) epochs: Epochs,
 }
 
 impl Format {
     /// The oldest format that holds these fields.
     pub(crate) fn oldest_for(newest: FieldsV26) -> Self {
-        if !newest.lacking.is_empty() || newest.conflicts.events() > 0 || !newest.epochs.is_first()
-        {
+        if !newest.lacking.is_empty() || newest.conflicts.events() > 0 {
             return Self::V26(newest);
         }
         let fields = newest.v25;

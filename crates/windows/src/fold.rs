@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use cortado_engine::{DeltaError, FinalError};
 use cortado_protocol::Slot;
-use cortado_protocol::epochs::Epochs;
 use cortado_stream::{Dedup, Facts, Input, Sighting, Sink, StreamPlan, Worker};
 
 use crate::request::Request;
@@ -31,7 +30,7 @@ pub fn fold_windows(
             role: &role,
             horizon_ms: plan.horizon_ms(),
             has_one_horizon: true,
-            epochs: &Epochs::default(),
+            epochs: &wanted.epochs,
         },
         Windows(&request),
     )

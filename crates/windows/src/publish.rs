@@ -51,6 +51,8 @@ pub struct Known {
     pub outputs: Vec<(Edge, u64)>,
     /// Windows that are left out of the round, once the affected windows are known.
     pub left_out: Option<BTreeSet<WindowKey>>,
+    /// The ballot that rows of windows claim, if they depend on the epochs: any later promise to retire bars them.
+    pub ballot_ms: Option<i64>,
     /// How the revisions have jumped.
     pub jumps: Jumps,
 }
@@ -65,14 +67,14 @@ pub enum Made {
     Touched(Vec<Touch>),
 }
 
-/// New events of a window may contradict events of a later one. If the later window was published without
-/// them, it has to be published again first.
+/// New events of a window may precede events of another one: of a later one, or without a horizon of any. If the other
+/// window was published without them, it has to be published again first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Touch {
     /// The window.
     pub window: WindowKey,
-    /// The later one.
-    pub later: WindowKey,
+    /// The other one.
+    pub other: WindowKey,
     /// The batches with the new events.
     pub batches: Cut,
 }
@@ -91,7 +93,7 @@ pub fn publish(
     let totals = totals(wanted.windows.len(), parts.iter().map(|(_, part)| part));
     let totals = totals.ok_or(Mismatch::Part)?;
     let touches = touches(wanted, &totals);
-    let is_in = |touch: &Touch| wanted.windows.iter().any(|window| window.key == touch.later);
+    let is_in = |touch: &Touch| wanted.windows.iter().any(|window| window.key == touch.other);
     let left_out = match &known.left_out {
         None if !touches.iter().all(is_in) => return Ok(Made::Touched(touches)),
         left_out => left_out.clone().unwrap_or_default(),
@@ -107,7 +109,7 @@ pub fn publish(
         if found != window.valid {
             return Err(Mismatch::Events { found, valid: window.valid });
         }
-        batch.oldest_ms = batch.oldest_ms.min(plan.end_of(window.key));
+        batch.oldest_ms = batch.oldest_ms.min(known.ballot_ms.unwrap_or(plan.end_of(window.key)));
         batch.rows.push(window_row(plan, cut, revision, &published, total));
         // A conflict that an earlier revision has reported is not reported again.
         let news = total.conflicts.iter().filter(|conflict| conflict.is_news);
@@ -202,11 +204,11 @@ fn letter_row(cut: &Cut, batch: &Fresh, letter: &DeadLetter) -> OutputRow {
 fn touches(wanted: &Wanted, totals: &[Total<'_>]) -> Vec<Touch> {
     let mut all: BTreeMap<(WindowKey, WindowKey), Cut> = BTreeMap::new();
     for (window, total) in wanted.windows.iter().zip(totals) {
-        for (later, batches) in &total.touches {
-            all.entry((window.key, *later)).or_default().join(batches);
+        for (other, batches) in &total.touches {
+            all.entry((window.key, *other)).or_default().join(batches);
         }
     }
-    let touch = |((window, later), batches)| Touch { window, later, batches };
+    let touch = |((window, other), batches)| Touch { window, other, batches };
     all.into_iter().map(touch).collect()
 }
 

@@ -41,7 +41,7 @@ impl<'r> Request<'r> {
         if (0..self.plan.windows().len()).any(|kind| self.window_of(kind, event).is_some()) {
             return Role::Folded;
         }
-        match self.near.get(&start_of(event.at_ms, self.plan.id_span_ms())) {
+        match self.near.get(&self.plan.id_span_of(event.at_ms)) {
             Some(batches) if contains(batches, event.batch()) => Role::Context,
             _ => Role::Ignored,
         }

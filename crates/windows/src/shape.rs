@@ -1,6 +1,7 @@
 //! Gives deduplicated events the shape of [`WindowPart`]s.
 
 use std::collections::BTreeMap;
+use std::slice;
 
 use bytes::Bytes;
 use cortado_engine::view::Counter;
@@ -70,6 +71,9 @@ impl<'p> Parts<'p> {
 
     /// Adds the events of an id, in each window whose first one belongs to the operator's batches.
     pub(crate) fn add(&mut self, history: History<'_>, dedup: &Dedup<'_>) {
+        if !self.request.plan.has_horizon() {
+            return self.add_by_arrival(history, dedup);
+        }
         let (request, mut events) = (self.request, std::mem::take(&mut self.buffer));
         for kind in 0..self.by_keys.len() {
             for of_window in history
@@ -92,6 +96,41 @@ impl<'p> Parts<'p> {
                 }
                 if history.events.len() > 1 {
                     self.judge(&copies, original);
+                }
+            }
+        }
+        self.buffer = events;
+    }
+
+    /// The same in a stream without a horizon. There the copies of any window may come first, so each is judged alone.
+    fn add_by_arrival(&mut self, history: History<'_>, dedup: &Dedup<'_>) {
+        let (request, mut events) = (self.request, std::mem::take(&mut self.buffer));
+        for seen in history.events {
+            let (event, original) = (&seen.event, &history.events[history.original(&seen.event)]);
+            for kind in 0..self.by_keys.len() {
+                let key = request.key_of(kind, event);
+                if original.subject().is_some()
+                    && let Some(window) = request.window_of(kind, &original.event)
+                    && request.wanted.windows[window].key != key
+                {
+                    self.touch_by(window, key, &original.event);
+                }
+                let Some((number, window)) = seen.subject().zip(request.window_of(kind, event))
+                else {
+                    continue;
+                };
+                let own =
+                    Copies { kind, window, id: dedup.id(number), events: slice::from_ref(event) };
+                if original.event != *event {
+                    self.judge(&own, &original.event);
+                } else if history.judge(event).0 == Outcome::Counted {
+                    let all = history.events.iter().map(|seen| seen.event);
+                    events.clear();
+                    events.extend(all.filter(|copy| request.key_of(kind, copy) == key));
+                    self.count(&Copies { events: &events, ..own }, number);
+                } else {
+                    // Its original is retired and gone.
+                    self.parts[window].duplicates += 1;
                 }
             }
         }
@@ -153,10 +192,14 @@ impl<'p> Parts<'p> {
                 return;
             }
             let own = of_window.iter().filter(reaches).filter(|seen| seen.subject().is_some());
-            for new in own.map(|seen| seen.event.place).filter(|place| !wanted.had(place)) {
-                let cut = self.touches.entry((window, key_of(first))).or_default();
-                cut.include(new.edge, new.batch + 1);
-            }
+            own.for_each(|seen| self.touch_by(window, key_of(first), &seen.event));
+        }
+    }
+
+    /// Notes that an event of a wanted window precedes one of another window, if it is new.
+    fn touch_by(&mut self, window: usize, other: WindowKey, Sighting { place, .. }: &Sighting) {
+        if !self.request.wanted.windows[window].had(place) {
+            self.touches.entry((window, other)).or_default().include(place.edge, place.batch + 1);
         }
     }
 
@@ -169,8 +212,8 @@ impl<'p> Parts<'p> {
             });
         }
         by_path.finish(|key, count| parts[key[0] as usize].paths.push((text(&key[1]), count)));
-        for ((window, later), cut) in touches {
-            parts[window].touches.push((later, cut));
+        for ((window, other), cut) in touches {
+            parts[window].touches.push((other, cut));
         }
         for (part, added) in parts.iter_mut().zip(added) {
             part.added = added.into_iter().map(|(path, ids)| (text(&path), ids)).collect();

@@ -27,7 +27,7 @@ pub(crate) struct WindowPart<'p, T> {
     pub(crate) paths: Vec<(&'p str, u64)>,
     /// Events without a copy in the last revision of the window: their ids, by the paths of their parts.
     pub(crate) added: Vec<(&'p str, TextList<T>)>,
-    /// Later windows that may contain an event with an id that is new in this one, and the batches
+    /// Other windows that may contain an event with an id that is new in this one, and the batches
     /// with the new events.
     pub(crate) touches: Vec<(WindowKey, Cut)>,
 }

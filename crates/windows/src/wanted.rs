@@ -1,5 +1,6 @@
 //! The request of a round to the slots.
 
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::stream::Place;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
@@ -13,8 +14,10 @@ pub struct Wanted {
     /// The windows, in order.
     pub windows: Vec<WantedWindow>,
     /// The spans in which to look for their ids, with the batches of the cut that have events
-    /// there.
+    /// there. A stream without a horizon has one span, for all times.
     pub near: Vec<IdSpan>,
+    /// The epochs of these batches.
+    pub epochs: Epochs,
 }
 
 /// A window, and the batches of the cut that have events in it.

@@ -56,6 +56,11 @@ fn time_of((id, _, shift): Event) -> i64 {
     1_700_000_000_000 + i64::from(id) * 137 + shift
 }
 
+/// When a batch is sent. The clocks of the publishers differ.
+fn stamp(publisher: usize, batch: usize) -> i64 {
+    1_800_000_000_000 + 2 * batch as i64 - [0, 3, 1][publisher]
+}
+
 fn line(event: Event) -> String {
     let (id, content, _) = event;
     let at = time_text(time_of(event));
@@ -84,22 +89,23 @@ struct Bench {
 }
 
 impl Bench {
-    fn new(slots: u8) -> Self {
-        let plan = StreamPlan::parse(PLAN).unwrap();
+    fn new(slots: u8, has_horizon: bool) -> Self {
+        let text = if has_horizon { PLAN.to_owned() } else { PLAN.replace("horizon = \"2s\"", "") };
+        let plan = StreamPlan::parse(&text).unwrap();
         let (batches, touched) = (BTreeMap::new(), BTreeMap::new());
         Self { plan, slots, batches, published: Vec::new(), ids: SlotIds::default(), touched }
     }
 
     fn add(&mut self, publisher: usize, number: u64, events: &[Event]) {
         let text: String = events.iter().map(|event| line(*event) + "\n").collect();
-        let publisher = format!("p{publisher}");
+        let (sent_at_ms, publisher) = (stamp(publisher, number as usize), format!("p{publisher}"));
         let edge = Edge::publisher(&publisher, 0);
         let header = StreamHeader {
             publisher,
             generation: 0,
             schema_set: 0,
             low_watermark_ms: 0,
-            sent_at_ms: 1_800_000_000_000,
+            sent_at_ms,
             last: false,
         };
         let schemas = SchemaSet::compile(&self.plan, &[], cortado_protocol::Rules::NEWEST).unwrap();
@@ -137,7 +143,7 @@ impl Bench {
         };
         let mut near: BTreeMap<i64, BTreeMap<Edge, Coverage>> = BTreeMap::new();
         for (key, (batches, _)) in &windows {
-            let span = self.plan.id_spans(key.1..key.1 + 1).next().unwrap();
+            let span = self.plan.id_span_of(key.1);
             for (edge, numbers) in batches {
                 near.entry(span).or_default().entry(*edge).or_default().union(numbers);
             }
@@ -160,6 +166,7 @@ impl Bench {
         let before = |key: &WindowKey| last(*key).map(|(cut, _)| cut);
         let wanted = Wanted {
             near,
+            epochs: Default::default(),
             windows: windows
                 .iter()
                 .map(|(key, (batches, valid))| WantedWindow {
@@ -183,15 +190,13 @@ impl Bench {
         let mut left_out = BTreeSet::new();
         if let Made::Touched(touches) = made.unwrap() {
             let lacks = |touch: &Touch| {
-                last(touch.later).is_some_and(|(cut, _)| !cut.contains(&touch.batches))
+                last(touch.other).is_some_and(|(cut, _)| !cut.contains(&touch.batches))
             };
             let touches: Vec<_> = touches.into_iter().filter(lacks).collect();
             // A window waits for those that it touches and that are published again later.
-            for touch in touches.iter().rev() {
-                if !windows.contains_key(&touch.later) {
-                    self.touched.entry(touch.later).or_default().join(&touch.batches);
-                }
-                if !windows.contains_key(&touch.later) || left_out.contains(&touch.later) {
+            for touch in touches.iter().cycle().take(touches.len().pow(2)) {
+                if !windows.contains_key(&touch.other) || left_out.contains(&touch.other) {
+                    self.touched.entry(touch.other).or_default().join(&touch.batches);
                     left_out.insert(touch.window);
                 }
             }
@@ -276,8 +281,9 @@ impl Bench {
 }
 
 /// What one process counts: the events before which there is none with the same id that is close.
-fn model(feeds: &[Vec<Vec<Event>>]) -> Vec<(u8, u8)> {
-    /// Time, publisher, batch and position.
+/// Without a horizon, the first of each id to arrive.
+fn model(feeds: &[Vec<Vec<Event>>], has_horizon: bool) -> Vec<(u8, u8)> {
+    /// Time or stamp, publisher, batch and position.
     type Origin = (i64, Edge, usize, usize);
     let mut all: BTreeMap<u8, BTreeMap<Origin, u8>> = BTreeMap::new();
     for (publisher, batches) in feeds.iter().enumerate() {
@@ -285,7 +291,8 @@ fn model(feeds: &[Vec<Vec<Event>>]) -> Vec<(u8, u8)> {
         for (number, events) in batches.iter().enumerate() {
             for (position, event) in events.iter().enumerate() {
                 let of_id = all.entry(event.0).or_default();
-                of_id.insert((time_of(*event), edge, number, position), event.1);
+                let rank = if has_horizon { time_of(*event) } else { stamp(publisher, number) };
+                of_id.insert((rank, edge, number, position), event.1);
             }
         }
     }
@@ -293,7 +300,7 @@ fn model(feeds: &[Vec<Vec<Event>>]) -> Vec<(u8, u8)> {
     for (id, events) in all {
         let mut before: Option<i64> = None;
         for ((at_ms, ..), content) in events {
-            if before.is_none_or(|before| at_ms - before > 2_000) {
+            if before.is_none_or(|before| has_horizon && at_ms - before > 2_000) {
                 counted.push((id, content));
             }
             before = Some(at_ms);
@@ -310,8 +317,9 @@ proptest! {
         slots in 1_u8..5,
         steps in prop::collection::vec((0_usize..4, 0_usize..5), 0..6),
         is_cramped: bool,
+        has_horizon: bool,
     ) {
-        let mut bench = Bench::new(slots);
+        let mut bench = Bench::new(slots, has_horizon);
         for (publisher, batches) in feeds.iter().enumerate() {
             for (number, events) in batches.iter().enumerate() {
                 bench.add(publisher, number as u64, events);
@@ -332,7 +340,7 @@ proptest! {
         }
         bench.publish_all(&cut, is_cramped);
 
-        let expected = model(&feeds);
+        let expected = model(&feeds, has_horizon);
         let windows = bench.rows("windows", "window_start");
         let mut ids: Vec<_> = windows.values().flat_map(|row| row["event_ids"].as_array().unwrap())
             .map(|id| id.as_str().unwrap().to_owned()).collect();

@@ -69,7 +69,7 @@ fn as_events(plan: &StreamPlan, schemas: &SchemaSet, bytes: &[u8]) {
     let spans = windows.clone().flat_map(|count| plan.id_spans(count.key.1..count.key.1 + 1));
     let span = |start_ms| IdSpan { start_ms, batches: vec![(edge, batches.clone())] };
     let near = spans.collect::<BTreeSet<_>>().into_iter().map(span).collect();
-    let wanted = Wanted { windows: windows.map(window).collect(), near };
+    let wanted = Wanted { windows: windows.map(window).collect(), near, ..Wanted::default() };
     let parts = fold(plan, &wanted, mapped.deltas.clone()).unwrap();
     let cut: Cut = [(edge, 1)].into_iter().collect();
     let keys = wanted.windows.iter().flat_map(|window| plan.spans_of(window.key));
@@ -114,7 +114,7 @@ fn as_delta(plan: &StreamPlan, bytes: &[u8]) {
     let edge = header().edge();
     let batches = vec![(edge, Coverage::range(0, 1))];
     let window = WantedWindow { key: (0, 0), batches, valid: 0, before: None };
-    let wanted = Wanted { windows: vec![window], near: Vec::new() };
+    let wanted = Wanted { windows: vec![window], ..Wanted::default() };
     let _ = fold(plan, &wanted, vec![(Slot(0), Bytes::copy_from_slice(bytes))]);
     let _ = delta_identity(bytes);
     let _ = stored_events(0, bytes);

@@ -275,7 +275,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
     let batches = vec![(Edge::publisher("p", 1), Coverage::range(0, 2))];
     let near = vec![IdSpan { start_ms: 0, batches: batches.clone() }];
     let window = WantedWindow { key: (0, 5_000), batches, valid: 3, before: None };
-    let windows = Wanted { windows: vec![window], near };
+    let windows = Wanted { windows: vec![window], near, ..Wanted::default() };
     let ends = vec![1; 5];
     let (fold, lookup) = (Work::Fold, Work::Lookup { table: 2 });
     let stage = |message| PeerMessage::Stage(job, message);

@@ -137,7 +137,7 @@ impl Planner<'_> {
         let is_long = batches >= (most / share).max(2)
             || batches > 0 && state.tail_bytes() >= 4 * memory.stream_part() / share.min(16);
         is_long
-            || self.manifest.is_some_and(|of| of.epochs.kept_ms() < of.epochs.since_ms)
+            || state.epochs().kept_ms() < state.epochs().since_ms
             || ended >= (most / 64).max(8)
             || self.has_many_outputs()
             || is_quiet && !self.outdated_parts(false).is_empty()
@@ -149,9 +149,8 @@ impl Planner<'_> {
         let end = |(edge, end): (Edge, u64)| {
             let source = self.stream.state.sources.get(&edge)?;
             let publisher = self.log.publishers.get(&edge);
-            let holds_retired_events = self.manifest.is_some_and(|manifest| {
-                manifest.epochs.of((edge, end.saturating_sub(1))) < manifest.epochs.since_ms
-            });
+            let epochs = self.stream.state.epochs();
+            let holds_retired_events = epochs.of((edge, end.saturating_sub(1))) < epochs.since_ms;
             let resumes = !all
                 && !holds_retired_events
                 && !source.ended

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use cortado_core::coordinator::StreamLog;
+use cortado_protocol::epochs::Epochs;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::{Compacted, Holds, Sent};
 use cortado_stream::{Checkpoint, StreamPlan};
@@ -86,7 +87,7 @@ impl State {
     pub(super) fn next_parts(
         &self,
         (log, plan): (&StreamLog, &StreamPlan),
-        before_ms: i64,
+        (before_ms, epochs): (i64, &Epochs),
         known_below: u32,
     ) -> Compacted {
         let mut next = Compacted { retired_ms: None, ..self.compacted().clone() };
@@ -106,7 +107,7 @@ impl State {
         }
         next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|source| !source.ended));
         let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
-        let kept_ms = kept_ms(plan, before_ms, &self.next_epochs(plan, before_ms));
+        let kept_ms = kept_ms(plan, before_ms, epochs);
         next.remove(|_, part| match &part.holds {
             // A new coordinator reads the rounds of windows from their floor on.
             Holds::Rows { edge, numbers, .. } if !plan.has_columns() => {

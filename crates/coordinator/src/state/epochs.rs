@@ -4,6 +4,7 @@
 //! checkpoint of that drops the retired events.
 
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::stream::Floors;
@@ -19,16 +20,17 @@ pub(crate) fn kept_ms(plan: &StreamPlan, retired_ms: i64, epochs: &Epochs) -> i6
 }
 
 impl State {
-    /// Those of the manifest.
-    pub(crate) fn epochs(&self) -> Epochs {
-        self.manifest().map(|manifest| manifest.epochs.clone()).unwrap_or_default()
+    /// Those of the checkpoint in force.
+    pub(crate) fn epochs(&self) -> &Epochs {
+        static FIRST: LazyLock<Epochs> = LazyLock::new(Epochs::default);
+        self.gone.as_ref().map_or(&FIRST, |gone| &gone.epochs)
     }
 
     /// The epochs as of the next checkpoint, which retires the windows that end by a time.
-    pub(crate) fn next_epochs(&self, plan: &StreamPlan, retired_ms: i64) -> Epochs {
-        let mut epochs = self.epochs();
+    pub(super) fn next_epochs(&self, plan: &StreamPlan, retired_ms: i64) -> Epochs {
+        let mut epochs = self.epochs().clone();
         if !plan.has_horizon() && retired_ms >= Floors::NOTHING_RETIRED.end {
-            epochs.begin(plan.last_end_by(retired_ms), self.cut().edges());
+            epochs.begin(plan.first_kept_after(retired_ms), self.cut().edges());
         }
         epochs.compact(|edge| {
             let source = self.sources.get(&edge);

@@ -44,6 +44,12 @@ impl State {
         keys: &[WindowKey],
         parts: &NearParts,
     ) -> Vec<IdSpan> {
+        if !plan.has_horizon() {
+            let all = || Vec::from_iter(self.all_batches(&self.cut()));
+            return Vec::from_iter(
+                keys.first().map(|key| IdSpan { start_ms: plan.id_span_of(key.1), batches: all() }),
+            );
+        }
         let horizon = plan.horizon_ms();
         let mut starts = BTreeSet::new();
         for key in keys {

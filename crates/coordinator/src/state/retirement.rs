@@ -35,6 +35,11 @@ impl State {
         self.gone.as_ref().map(|gone| gone.before_ms)
     }
 
+    /// The first ballot behind it.
+    pub(crate) fn row_ballot(&self) -> i64 {
+        self.gone_before().unwrap_or(i64::MIN).saturating_add(1)
+    }
+
     /// Windows that end by this time are retired, unless the checkpoints have only committed parts.
     pub(crate) fn retired_ms(&self) -> Option<i64> {
         Some(self.gone.as_ref()?.retired_ms()).filter(|at| !Floors::NOTHING_RETIRED.contains(at))
@@ -232,7 +237,8 @@ impl State {
             }
             left.windows += u64::from(published.is_some());
         }
-        left.compacted = self.next_parts((log, plan), before_ms, left.generation);
+        left.epochs = self.next_epochs(plan, before_ms);
+        left.compacted = self.next_parts((log, plan), (before_ms, &left.epochs), left.generation);
         let has_parts = left.compacted != Compacted::default();
         let before: BTreeMap<_, _> = left.sources.iter().map(|gone| (gone.edge, gone)).collect();
         let kept_ms = before_ms.saturating_sub(plan.reach_ms());

@@ -48,9 +48,10 @@ impl State {
         for (edge, number) in self.dead.keys() {
             fresh.entry(*edge).or_default().insert(*number);
         }
+        let (near, epochs) = (self.near(plan, &keys, &parts), self.epochs().clone());
         Some(Round {
             cut: self.cut(),
-            wanted: Wanted { windows: windows.collect(), near: self.near(plan, &keys, &parts) },
+            wanted: Wanted { windows: windows.collect(), near, epochs },
             fresh: fresh.into_iter().collect(),
             known: self.known(plan, &keys),
         })
@@ -60,6 +61,7 @@ impl State {
     pub(crate) fn known(&self, plan: &StreamPlan, keys: &[WindowKey]) -> Known {
         Known {
             until_ms: self.age_of_rows(plan),
+            ballot_ms: (!plan.has_horizon()).then(|| self.row_ballot()),
             outputs: self.outputs.iter().map(|(edge, read)| (*edge, *read)).collect(),
             ..self.windows.known(&self.index, plan, keys)
         }

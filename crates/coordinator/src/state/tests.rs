@@ -370,9 +370,9 @@ fn a_window_that_is_touched_is_published_again_before_what_touches_it() {
     assert_eq!(keys(&late), [0]);
     let near: Coverage = (0..4).collect();
     assert_eq!(late.wanted.near, [IdSpan { start_ms: 0, batches: vec![(a.edge(), near)] }]);
-    let touch = |window, later, batches| {
+    let touch = |window, other, batches| {
         let batches = [(a.edge(), batches)].into_iter().collect();
-        Touch { window: (0, window), later: (0, later), batches }
+        Touch { window: (0, window), other: (0, other), batches }
     };
     let known = state.windows.touch(
         &mut state.index,

@@ -12,6 +12,7 @@ use cortado_windows::{Tally, group_key};
 
 use super::index::{Published, WindowIndex};
 use span::{OutputsRead, SpanSum};
+use touches::Stint;
 
 mod rounds;
 mod span;
@@ -32,6 +33,10 @@ pub(crate) struct Windows {
     sweep: BTreeSet<(i64, WindowKey)>,
     /// Published windows that need another revision, with at least these batches.
     touched: BTreeMap<WindowKey, Cut>,
+    /// The windows that a round has last left out, because they affect such windows.
+    waiting: BTreeSet<WindowKey>,
+    /// The rounds of the edges that have a kept revision, in the order in which they were taken in.
+    stints: Vec<Stint>,
     /// The sums over the last revisions, by span of a roll-up.
     spans: BTreeMap<WindowKey, SpanSum>,
     /// The paths of roll-ups, and the texts by which windows group.
@@ -49,8 +54,6 @@ struct Revision {
     alerts: Box<[(u16, Vec<String>)]>,
     /// The first output batch of its round.
     place: (Edge, u64),
-    /// How many batches of each edge of outputs its coordinator had read.
-    outputs: OutputsRead,
 }
 
 /// The round in which revisions were published.
@@ -90,8 +93,8 @@ impl Windows {
                 self.sweep.remove(&(plan.end_of(key), key));
                 settled.push(key);
             }
-            self.touch_unseen(index, plan, key);
         }
+        self.touch_unseen(index, &keys, round);
         self.touch_sums(index, plan, &keys, round);
         settled
     }
@@ -123,7 +126,6 @@ impl Windows {
                 .collect(),
             alerts: alerts.into(),
             place: round.place,
-            outputs: Arc::clone(&round.outputs),
         };
         for span in plan.spans_of(key) {
             let sum = self.spans.entry(span).or_default();
@@ -140,6 +142,8 @@ impl Windows {
     pub(super) fn retire(&mut self, plan: &StreamPlan, before_ms: i64) {
         self.revisions.retain(|key, _| plan.end_of(*key) > before_ms);
         self.touched.retain(|key, _| plan.end_of(*key) > before_ms);
+        let edges = BTreeSet::from_iter(self.revisions.values().map(|last| last.place.0));
+        self.stints.retain(|stint| edges.contains(&stint.last.0));
         self.spans.retain(|span, _| plan.span_end(*span) > before_ms);
         self.texts.drop_unused();
     }

@@ -142,13 +142,7 @@ impl Maintenance<'_> {
             self.stream.first_of(self.facts, self.job, &batches, self.fold_bytes());
         let scope = keys
             .map_or_else(|| Scope::Panes(panes.clone()), |keys| Scope::Keys(panes.clone(), keys));
-        let request = self.stream.fold_request(
-            self.log,
-            (cut, self.live.manifest.epochs.clone()),
-            batches,
-            &panes,
-            scope,
-        );
+        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
         let (fold, round) = self.first_phase(out, &FoldRequest { views, ..request }, bytes);
         self.begin_phase(fold, Phase::States, round);
         (self.live.has_just_refolded, self.live.has_passed_fill) = (true, is_repair);

@@ -98,13 +98,7 @@ impl Maintenance<'_> {
     fn request_for_new(&self, cut: Cut, batches: BatchSet) -> FoldRequest {
         let (manifest, panes) = (&self.live.manifest, self.stream.state.index.unfolded_panes());
         let scope = Scope::New { from_ms: manifest.progress.final_ms };
-        let request = self.stream.fold_request(
-            self.log,
-            (cut, manifest.epochs.clone()),
-            batches,
-            &panes,
-            scope,
-        );
+        let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
         FoldRequest { views: manifest.trees.keys().copied().collect(), ..request }
     }
 

@@ -122,10 +122,8 @@ impl Stream {
         passed_ms: Option<i64>,
     ) {
         let Some(left) = &batch.retired else { return };
-        let epochs = self.state.next_epochs(&self.plan, left.retired_ms());
         if let Some(live) = &mut self.state.views.live {
             let mut manifest = live.manifest.clone();
-            manifest.epochs = epochs;
             manifest.update_marks(self.plan.pane_ms(), |view, failed| {
                 log.views.has_accepted(view, failed)
             });
@@ -168,12 +166,12 @@ impl Stream {
 
     /// The oldest window that entries with rows claim, so that any later promise to retire bars them; `None` while a
     /// retirement is unfinished. So no row of an unseen coordinator can supersede a final one.
-    pub(super) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
+    pub(crate) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
         let gone = self.state.gone_before();
         // Rows that its own promise bars would cost a new edge.
         let own = self.retiring.as_ref().map(|retiring| retiring.before_ms);
         let is_settled =
             facts.retention.promised(job).max(own) <= gone && !self.doubts_checkpoint(facts, job);
-        is_settled.then(|| gone.unwrap_or(i64::MIN).saturating_add(1))
+        is_settled.then(|| self.state.row_ballot())
     }
 }

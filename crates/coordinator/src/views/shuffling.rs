@@ -124,7 +124,7 @@ impl Maintenance<'_> {
         }
         let request = self.stream.fold_request(
             self.log,
-            (fold.cut.clone(), self.live.manifest.epochs.clone()),
+            fold.cut.clone(),
             batches,
             &BTreeSet::new(),
             Scope::Displaced(places),

@@ -186,7 +186,11 @@ impl SlotWork {
         let wanted = self.needs.iter().filter(|(_, coverage)| !coverage.is_empty());
         // The events of a part are never rekeyed, so it is read only in the work's own slots.
         let slots_of = |edge: Edge| if edge.is_part() { self.slots } else { slots };
-        let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage { edge, slots: slots_of(edge), coverage });
+        let wanted = wanted.cloned().map(|(edge, coverage)| EdgeCoverage {
+            edge,
+            slots: slots_of(edge),
+            coverage,
+        });
         let (wanted, has_plan) = (wanted.collect::<Vec<_>>(), facts.plan_of(job).is_some());
         let skips = facts.config.planted == Some(PlantedBug::FinishWithGap);
         let is_pending = facts.ledger.awaits_any(job, &wanted);

@@ -20,7 +20,7 @@ use crate::dedup::{Dedup, Outcome, Role, Sighting};
 use crate::delta::{Delta, block};
 use crate::event::{Fact, Facts, Kept, Standing};
 use crate::fold::{Input, Sink, Worker};
-use crate::plan::{Columns, StreamPlan, start_of};
+use crate::plan::{Columns, StreamPlan};
 use crate::statement::TOMBSTONE;
 
 /// How parts are written. Times are milliseconds since the Unix epoch.
@@ -234,8 +234,7 @@ impl Sink for Packing<'_> {
 impl Packing<'_> {
     /// Whether all windows with this time are retired.
     fn is_retired(&self, at_ms: i64) -> bool {
-        let retired_ms = self.terms.retired_ms;
-        self.plan.windows().iter().all(|window| at_ms < start_of(retired_ms, window.every_ms))
+        at_ms < self.plan.first_kept_after(self.terms.retired_ms)
     }
 
     fn step_of(&self, row: &block::Row) -> i64 {

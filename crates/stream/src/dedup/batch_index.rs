@@ -299,8 +299,7 @@ mod tests {
             index.drop_cold(now);
             assert!(finds(&mut index, sighting(first, 0)));
             assert!(
-                disk.used()
-                    < 30 * (Sighting::BYTES + 2) * BATCH as usize,
+                disk.used() < 30 * (Sighting::BYTES + 2) * BATCH as usize,
                 "{batch}: {}",
                 disk.used()
             );

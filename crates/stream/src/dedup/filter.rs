@@ -56,7 +56,10 @@ impl Filter {
 }
 
 /// Frees some bytes, as far as it can, by halving filters: first those whose last use is longest ago, then all alike.
-pub(super) fn shrink<'f>(filters: impl Iterator<Item = (Duration, &'f mut Filter)>, mut excess: usize) {
+pub(super) fn shrink<'f>(
+    filters: impl Iterator<Item = (Duration, &'f mut Filter)>,
+    mut excess: usize,
+) {
     let mut filters = Vec::from_iter(filters);
     while excess > 0 {
         let large = filters.iter_mut().filter(|(_, filter)| filter.can_halve());

@@ -8,8 +8,8 @@ use cortado_protocol::epochs::Epochs;
 use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 
-use super::history::{History, Role, Seen};
 use super::batch_index::BatchIndex;
+use super::history::{History, Role, Seen};
 use super::sighting::{IdHash, Sighting};
 use crate::batch_set::{Batch, contains, extend, insert, minus, without_parts};
 use crate::event::Fact;

@@ -133,7 +133,8 @@ impl PartIndex {
     /// A fold begins that needs these parts.
     pub(super) fn begin(&mut self, near: &BTreeSet<Edge>, now: Duration, memory: usize) {
         (self.used, self.memory) = (now, memory);
-        let is_needed = |segment: &&mut Segment| segment.parts.iter().any(|part| near.contains(part));
+        let is_needed =
+            |segment: &&mut Segment| segment.parts.iter().any(|part| near.contains(part));
         self.segments.iter_mut().filter(is_needed).for_each(|segment| segment.used = now);
         self.shrink();
     }

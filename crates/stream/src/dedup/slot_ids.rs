@@ -11,7 +11,7 @@ use cortado_protocol::{Edge, Slot, SlotSet};
 
 use super::batch_index::BatchIndex;
 use super::part_index::PartIndex;
-use crate::batch_set::{extend, minus, without_parts};
+use crate::batch_set::{contains, extend, minus, without_parts};
 use crate::plan::NO_HORIZON_MS;
 
 /// The shortest and the longest time for which ids stay that no fold needs.
@@ -25,7 +25,11 @@ pub(crate) struct Near {
 
 impl Near {
     pub(crate) fn of(all: &BatchSet) -> Self {
-        let parts = all.keys().copied().filter(|edge| edge.is_part()).collect();
+        let parts = all
+            .keys()
+            .copied()
+            .filter(|edge| edge.is_part() && contains(all, (*edge, 0)))
+            .collect();
         Self { batches: Arc::new(without_parts(all)), parts }
     }
 }
@@ -63,7 +67,8 @@ impl SlotIds {
 
     /// Why ids were lost since the last call, if any were.
     pub fn take_error(&mut self) -> Option<ScratchError> {
-        let errors = self.0.values_mut().flat_map(|of| [of.batches.error.take(), of.parts.error.take()]);
+        let errors =
+            self.0.values_mut().flat_map(|of| [of.batches.error.take(), of.parts.error.take()]);
         errors.fold(None, Option::or)
     }
 
@@ -81,7 +86,8 @@ impl SlotIds {
         let each = memory / slots.or(self.0.keys().copied().collect()).len().max(1);
         let ((least, most), has_horizon) = (COLD_AFTER, horizon_ms != NO_HORIZON_MS);
         let quarter = Duration::from_millis(horizon_ms.unsigned_abs() / 4);
-        let since = now.saturating_sub(if has_horizon { quarter.clamp(least, most) } else { least });
+        let since =
+            now.saturating_sub(if has_horizon { quarter.clamp(least, most) } else { least });
         for slot in slots.iter() {
             let Indexes { batches, parts } = self.of(slot);
             parts.begin(&near.parts, now, each / 4 * 3);

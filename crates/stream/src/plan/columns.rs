@@ -29,8 +29,8 @@ pub(crate) struct ColumnTable {
     #[serde(rename = "type")]
     pub(crate) ty: String,
     pub(crate) path: Option<String>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) required: bool,
+    /// See [`Column::in_plan`] for its absence.
+    pub(crate) required: Option<bool>,
     pub(crate) format: Option<String>,
     pub(crate) zone: Option<String>,
     /// What it has if an event gives it no value: [`NOW`], or a number.
@@ -82,6 +82,14 @@ impl Column {
         Ok(column)
     }
 
+    /// The column as a stream of these rules begins with it. From rules 4 on, a number without a default is required
+    /// unless the plan denies that, since a sum would hide that an event lacks it. A column that is added later is not.
+    pub(super) fn in_plan(mut self, rules: Rules) -> Self {
+        let is_amount = rules >= Rules::V4 && self.ty().is_number() && self.default().is_none();
+        self.table.required = self.table.required.unwrap_or(is_amount).then_some(true);
+        self
+    }
+
     /// Its name.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -115,7 +123,7 @@ impl Column {
     /// Whether every event needs a value.
     #[must_use]
     pub const fn is_required(&self) -> bool {
-        self.table.required
+        matches!(self.table.required, Some(true))
     }
 
     /// Whether it has the time of arrival where an event gives it no value.
@@ -453,7 +461,7 @@ impl Columns {
             }
             let (column, path) = (|| declared.name().to_owned(), || declared.field.path().to_vec());
             match declared.read(event, buffer) {
-                Some(Value::Null) if declared.table.required => {
+                Some(Value::Null) if declared.is_required() => {
                     return Err(Defect::NoValue { column: column(), path: path() });
                 }
                 Some(value) => show(declared.ty(), value),

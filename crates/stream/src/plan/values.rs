@@ -94,7 +94,7 @@ impl<'c> Assigner<'c> {
             // In an event, JSON's null is no value.
             let value =
                 if value == Value::Spelled(Type::Json, b"null") { Value::Null } else { value };
-            if value == Value::Null && column.table.required && column.default().is_none() {
+            if value == Value::Null && column.is_required() && column.default().is_none() {
                 return Err(ValueError::Null { column: column.name().to_owned() });
             }
             // A key with dots is read before a path.

@@ -189,6 +189,7 @@ fn checkpoint() -> Checkpoint {
         before_ms: 20,
         cut: cut(),
         compacted: Default::default(),
+        epochs: Default::default(),
         generation: 21,
         sources: vec![source],
         over: Over { publishers: 26, received: 27, dead: 28 },

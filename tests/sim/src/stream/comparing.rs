@@ -123,10 +123,10 @@ impl StreamOwner {
         let published = self.published.borrow();
         published.check(&self.seals)?;
         let generations = &published.generations;
-        let model = Model::of(generations, |at, batch| self.counts(at, batch));
+        let model = Model::of(generations, self.has_horizon, |at, batch| self.counts(at, batch));
         // Whether acknowledged batches are on a disk is checked at every moment elsewhere.
         // Batches that do not count may have been read before that was known, as far as they are there.
-        let all = Model::of(generations, |_, _| true);
+        let all = Model::of(generations, self.has_horizon, |_, _| true);
         let known = self.events.iter().all(|(place, event)| all.valid.get(place) == Some(event));
         let got = self.events.keys().filter(|place| model.valid.contains_key(place)).count();
         let (expected, lost) = (model.valid.len(), self.lost as usize);

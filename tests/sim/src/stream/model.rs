@@ -13,6 +13,9 @@ const EVERY_MS: i64 = 1_000;
 /// An event contradicts one with its id that is at most so much earlier, in milliseconds.
 pub(super) const HORIZON_MS: i64 = 2_100;
 
+/// The time and the content of the events with one id, in the order in which they may count.
+type Copies = BTreeMap<(i64, Place), (i64, u64)>;
+
 /// What is counted in a window.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Counted {
@@ -34,9 +37,13 @@ pub(super) struct Model {
 
 impl Model {
     /// `counts` says which batches of each generation count.
-    pub(super) fn of(generations: &[Generation], counts: impl Fn(usize, u64) -> bool) -> Self {
+    pub(super) fn of(
+        generations: &[Generation],
+        has_horizon: bool,
+        counts: impl Fn(usize, u64) -> bool,
+    ) -> Self {
         let mut model = Self::default();
-        let mut events: BTreeMap<u64, BTreeMap<(i64, Place), u64>> = BTreeMap::new();
+        let mut events: BTreeMap<u64, Copies> = BTreeMap::new();
         for (at, generation) in generations.iter().enumerate() {
             for (origin, line, is_valid) in
                 generation.lines().filter(|(place, ..)| counts(at, place.batch))
@@ -44,36 +51,59 @@ impl Model {
                 match line {
                     Line::Event { id, content, at_ms } if is_valid => {
                         model.valid.insert(origin, (format!("e{id}"), line.text()));
-                        events.entry(*id).or_default().insert((*at_ms, origin), *content);
+                        let rank =
+                            if has_horizon { *at_ms } else { generation.sent_at_ms(origin.batch) };
+                        events.entry(*id).or_default().insert((rank, origin), (*at_ms, *content));
                     }
                     _ => drop(model.bad.insert((origin.to_text(), line.text()))),
                 }
             }
         }
         for copies in events.into_values() {
-            // The first one of its window, its time and content, and whether it counts.
-            let mut first: Option<(i64, (i64, u64), bool)> = None;
-            let mut before: Option<i64> = None;
-            for ((at_ms, origin), content) in copies {
-                let start = at_ms.div_euclid(EVERY_MS) * EVERY_MS;
-                let window = model.windows.entry(time_text(start)).or_default();
-                let is_close = before.is_some_and(|before| at_ms - before <= HORIZON_MS);
-                before = Some(at_ms);
-                let own = first.filter(|(window, ..)| *window == start);
-                match own {
-                    None if !is_close => {
-                        *window.stats.entry(key_of(content)).or_default() += 1;
-                    }
-                    Some((_, counts, true)) if counts == (at_ms, content) => window.copies.0 += 1,
-                    _ => {
-                        window.copies.1 += 1;
-                        model.conflicts.insert(origin.to_text());
-                    }
-                }
-                first = own.or(Some((start, (at_ms, content), !is_close)));
-            }
+            if has_horizon { model.add_by_time(copies) } else { model.add_by_arrival(copies) }
         }
         model
+    }
+
+    fn add_by_time(&mut self, copies: Copies) {
+        // The first one of its window, its time and content, and whether it counts.
+        let mut first: Option<(i64, (i64, u64), bool)> = None;
+        let mut before: Option<i64> = None;
+        for ((_, origin), (at_ms, content)) in copies {
+            let start = at_ms.div_euclid(EVERY_MS) * EVERY_MS;
+            let window = self.windows.entry(time_text(start)).or_default();
+            let is_close = before.is_some_and(|before| at_ms - before <= HORIZON_MS);
+            before = Some(at_ms);
+            let own = first.filter(|(window, ..)| *window == start);
+            match own {
+                None if !is_close => {
+                    *window.stats.entry(key_of(content)).or_default() += 1;
+                }
+                Some((_, counts, true)) if counts == (at_ms, content) => window.copies.0 += 1,
+                _ => {
+                    window.copies.1 += 1;
+                    self.conflicts.insert(origin.to_text());
+                }
+            }
+            first = own.or(Some((start, (at_ms, content), !is_close)));
+        }
+    }
+
+    fn add_by_arrival(&mut self, copies: Copies) {
+        let mut first = None;
+        for ((_, origin), (at_ms, content)) in copies {
+            let start = at_ms.div_euclid(EVERY_MS) * EVERY_MS;
+            let window = self.windows.entry(time_text(start)).or_default();
+            match first {
+                None => *window.stats.entry(key_of(content)).or_default() += 1,
+                Some(original) if original == content => window.copies.0 += 1,
+                Some(_) => {
+                    window.copies.1 += 1;
+                    self.conflicts.insert(origin.to_text());
+                }
+            }
+            first = first.or(Some(content));
+        }
     }
 
     /// What the stream says in the end, if no event came too late.

@@ -198,13 +198,11 @@ impl StreamOwner {
             Owning::Submit => {
                 let (job, slots, tables) = (self.job, self.slots, Vec::new());
                 let has_schemas = !self.reloads.is_empty();
-                let plan_toml = match self.has_columns() {
-                    true if self.has_horizon => plans::with_columns(self.retention, has_schemas),
-                    true => {
-                        plans::without_horizon(&plans::with_columns(self.retention, has_schemas))
-                    }
+                let plan = match self.has_columns() {
+                    true => plans::with_columns(self.retention, has_schemas),
                     false => plans::with_windows(self.retention, has_schemas),
                 };
+                let plan_toml = if self.has_horizon { plan } else { plans::without_horizon(&plan) };
                 let plan_name = "sim".to_owned();
                 let owner = String::new();
                 let spec = JobSpec { job, owner, plan_name, plan_toml, slots, tables };

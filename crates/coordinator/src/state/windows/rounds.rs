@@ -49,9 +49,13 @@ impl Windows {
         // each, so that both make progress.
         let touched =
             self.touched.keys().copied().filter(|key| may_change(key) && index.dirty.contains(key));
+        // Affected windows may wait for each other, too. Those stay in each round, until it has them all.
+        let (waiting, touched): (Vec<_>, Vec<_>) =
+            touched.partition(|key| self.waiting.contains(key));
         let closed =
             self.sweep.iter().map(|(_, key)| *key).filter(|key| !self.touched.contains_key(key));
-        let mut keys: Vec<_> = share_of(index, touched).chain(share_of(index, closed)).collect();
+        let shares = share_of(index, touched.into_iter()).chain(share_of(index, closed));
+        let mut keys = Vec::from_iter(shares.chain(waiting));
         keys.sort_unstable();
         keys
     }

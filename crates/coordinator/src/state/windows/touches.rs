@@ -1,15 +1,34 @@
-//! An event can contradict others with its id, so what counts in a window also depends on earlier
-//! windows. Before new events of an earlier window are published, the published windows that they
-//! affect are published again.
+//! An event can precede others with its id, so what counts in a window also depends on other windows. Before new events
+//! of a window are published, the published windows that they affect are published again, or with them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use cortado_stream::{Cut, StreamPlan, WindowKey};
+use cortado_protocol::Edge;
+use cortado_stream::{Cut, WindowKey};
 use cortado_windows::Touch;
 
-use super::Windows;
-use super::span::has_read;
+use super::span::{OutputsRead, has_read};
+use super::{PublishedIn, Windows};
 use crate::state::index::WindowIndex;
+
+/// Rounds of one coordinator whose cuts grow, and between which it has read nothing of others.
+#[derive(Debug)]
+pub(super) struct Stint {
+    /// The first output batch of its last round.
+    pub(super) last: (Edge, u64),
+    outputs: OutputsRead,
+    /// Those of its first and its last round.
+    cuts: (Arc<Cut>, Arc<Cut>),
+}
+
+impl Stint {
+    fn goes_on_with(&self, round: &PublishedIn) -> bool {
+        let is_foreign = |(edge, _): &&(Edge, u64)| *edge != self.last.0;
+        round.cut.contains(&self.cuts.1)
+            && round.outputs.iter().filter(is_foreign).eq(self.outputs.iter().filter(is_foreign))
+    }
+}
 
 impl Windows {
     /// The windows of a round affect others. Those that were published without the new events are
@@ -21,54 +40,73 @@ impl Windows {
         touches: &[Touch],
     ) -> BTreeSet<WindowKey> {
         let lacks = |touch: &&Touch| {
-            index.cut_of(touch.later).is_some_and(|cut| !cut.contains(&touch.batches))
+            index.cut_of(touch.other).is_some_and(|cut| !cut.contains(&touch.batches))
         };
-        let touches: Vec<_> = touches.iter().filter(lacks).collect();
-        let mut waiting = BTreeSet::new();
-        for touch in touches.iter().filter(|touch| !keys.contains(&touch.later)) {
-            self.touched.entry(touch.later).or_default().join(&touch.batches);
-            index.dirty.insert(touch.later);
-            waiting.insert(touch.window);
-        }
+        let mut touches = Vec::from_iter(touches.iter().filter(lacks));
+        self.waiting.clear();
         // A window also has to wait if it affects one that waits.
         loop {
-            let more = touches.iter().filter(|touch| waiting.contains(&touch.later));
-            let more: Vec<_> = more.map(|touch| touch.window).collect();
-            let before = waiting.len();
-            waiting.extend(more);
-            if waiting.len() == before {
-                return waiting;
+            let stays = |touch: &mut &Touch| {
+                !keys.contains(&touch.other) || self.waiting.contains(&touch.other)
+            };
+            let unmet = Vec::from_iter(touches.extract_if(.., stays));
+            if unmet.is_empty() {
+                return self.waiting.clone();
+            }
+            for touch in unmet {
+                self.publish_again(index, touch.other, &touch.batches);
+                self.waiting.insert(touch.window);
             }
         }
     }
 
-    /// Two coordinators may have published windows without knowing of each other. Then later windows
-    /// are published again with the events of the earlier ones.
+    /// Two coordinators may have published windows without knowing of each other. Then the windows of each are
+    /// published again with the batches of the other one. `keys` are the windows of a round that is taken in.
     pub(super) fn touch_unseen(
         &mut self,
         index: &mut WindowIndex,
-        plan: &StreamPlan,
-        key: WindowKey,
+        keys: &[WindowKey],
+        round: &PublishedIn,
     ) {
-        let Some(own) = self.revisions.get(&key).zip(index.cut_of(key)) else { return };
-        let reach = plan.reach_ms();
-        let (from, to) = (key.1.saturating_sub(reach), key.1.saturating_add(reach));
-        let mut touched: Vec<(WindowKey, Cut)> = Vec::new();
-        for (other, revision) in self.revisions.range((key.0, from)..=(key.0, to)) {
-            // One coordinator publishes its windows in order.
-            if *other == key || revision.place.0 == own.0.place.0 {
-                continue;
-            }
-            let Some(theirs) = Some(revision).zip(index.cut_of(*other)) else { continue };
-            let ((earlier, earlier_cut), (later, later_cut), at) =
-                if *other < key { (theirs, own, key) } else { (own, theirs, *other) };
-            if !later_cut.contains(earlier_cut) && !has_read(&earlier.outputs, later.place) {
-                touched.push((at, earlier_cut.clone()));
+        if keys.is_empty() {
+            return;
+        }
+        let (edge, mut unseen) = (round.place.0, Vec::new());
+        let others = || self.stints.iter().filter(|stint| stint.last.0 != edge);
+        for Stint { outputs, cuts: (_, cut), .. } in others() {
+            if !has_read(outputs, round.place) && !round.cut.contains(cut) {
+                unseen.extend(keys.iter().map(|key| (*key, Arc::clone(cut))));
             }
         }
-        for (at, cut) in touched {
-            self.touched.entry(at).or_default().join(&cut);
-            index.dirty.insert(at);
+        // The windows are many, and coordinators seldom rivals.
+        let is_rival = |stint: &Stint| {
+            !has_read(&round.outputs, stint.last) && !stint.cuts.0.contains(&round.cut)
+        };
+        if others().any(is_rival) {
+            let unread = self.revisions.iter().filter(|(_, revision)| {
+                revision.place.0 != edge && !has_read(&round.outputs, revision.place)
+            });
+            unseen.extend(unread.map(|(key, _)| (*key, Arc::clone(&round.cut))));
         }
+        for (key, cut) in unseen {
+            if index.cut_of(key).is_some_and(|own| !own.contains(&cut)) {
+                self.publish_again(index, key, &cut);
+            }
+        }
+        let cut = || Arc::clone(&round.cut);
+        match self.stints.iter_mut().rfind(|stint| stint.last.0 == edge) {
+            Some(stint) if stint.goes_on_with(round) => {
+                (stint.last, stint.cuts.1) = (round.place, cut())
+            }
+            _ => {
+                let outputs = Arc::clone(&round.outputs);
+                self.stints.push(Stint { last: round.place, outputs, cuts: (cut(), cut()) });
+            }
+        }
+    }
+
+    fn publish_again(&mut self, index: &mut WindowIndex, key: WindowKey, batches: &Cut) {
+        self.touched.entry(key).or_default().join(batches);
+        index.dirty.insert(key);
     }
 }

@@ -86,7 +86,10 @@ fn parts_that_no_fold_needs_are_not_found_and_leave_the_disk() {
     let mut slot = Slot { memory: 100_000, ..Slot::new(AMPLE) };
     for end in 10..100 {
         let first = end - 10;
-        assert_eq!(slot.find(first..end, vec![id(first, 1), id(first.wrapping_sub(1), 1)]), [first]);
+        assert_eq!(
+            slot.find(first..end, vec![id(first, 1), id(first.wrapping_sub(1), 1)]),
+            [first]
+        );
         assert!(slot.disk.used() < 30 * 9 * IDS as usize, "{end}: {}", slot.disk.used());
     }
 }

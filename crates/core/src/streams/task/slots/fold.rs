@@ -68,8 +68,10 @@ impl FoldTask {
         };
         let mut ids = self.ids.lock().unwrap_or_else(PoisonError::into_inner);
         let Self { slots, memory, ids_memory, now, .. } = *self;
-        let (deltas, scratch) =
-            (&Logged { task: self, records, last: Cell::new(None) }, &ScratchOf { records, demand: None });
+        let (deltas, scratch) = (
+            &Logged { task: self, records, last: Cell::new(None) },
+            &ScratchOf { records, demand: None },
+        );
         let worker = Worker { slots, deltas, ids: &mut ids, scratch, memory, ids_memory, now };
         let plain = |outputs: Vec<_>| Ok(Products::from(outputs));
         let outputs = match &self.target {
@@ -103,8 +105,9 @@ impl FoldTask {
         }
         if matches!(outputs, Err(FinalError::Damaged)) {
             // All unreadable batches are reported together, so that one fetch replaces them. The parts are too many.
-            let is_suspect =
-                |entry: &&Located| !entry.0.edge.is_part() || deltas.last.get() == Some(batch_of(entry));
+            let is_suspect = |entry: &&Located| {
+                !entry.0.edge.is_part() || deltas.last.get() == Some(batch_of(entry))
+            };
             for_each(self.entries.iter().filter(is_suspect), records, |_, _| Ok(()))?;
             return Err(Stop::Unreadable(Vec::new()));
         }
@@ -176,7 +179,9 @@ impl Deltas for Logged<'_> {
     fn block(&self, part: Edge, slot: Slot, visit: VisitBlock<'_>) -> Result<(), FinalError> {
         assert!(batch_set::contains(&self.task.batches, (part, 0)), "a fold has all parts near it");
         match self.entries_of((part, 0)).find(|(.., slots)| slots.contains(slot)) {
-            Some(located) => visit_block(located, slot, self.records, visit).ok_or(FinalError::Damaged)?,
+            Some(located) => {
+                visit_block(located, slot, self.records, visit).ok_or(FinalError::Damaged)?
+            }
             None => Ok(()),
         }
     }
