@@ -22,7 +22,6 @@ mod derived;
 mod feed;
 mod feeds;
 mod guard;
-mod invalid;
 mod jobs;
 mod metrics;
 mod names;

@@ -3,12 +3,12 @@
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use cortado_sdk::publisher::Flaw;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use crate::answer::{Refused, refusal};
-use crate::invalid::Flaw;
 
 /// A product, or one of its routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

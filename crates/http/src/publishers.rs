@@ -10,14 +10,16 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use axum::http::StatusCode;
 use cortado_protocol::{JobId, NodeId, Rules};
-use cortado_sdk::publisher::{Events, Live, LiveOptions, Naming, newest_rules};
+use cortado_sdk::publisher::{
+    Events, Live, LiveOptions, Naming, Offer, Post, Posted, newest_rules,
+};
 use cortado_session::lock;
 use cortado_stream::StreamPlan;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::answer::Refused;
-use crate::publisher::{Offer, Post, Posted, Publisher, State, StreamPort};
+use crate::publisher::{Publisher, State, StreamPort};
 
 /// How much older an event may be than earlier ones, before its window is published without it.
 const DISORDER_MS: i64 = 5_000;
@@ -152,8 +154,7 @@ impl Publishers {
             let answer = oneshot::channel().0;
             let _ = posts.try_send(Post { offer: Offer::default(), answer });
         }
-        let plan = Arc::clone(plan);
-        tokio::spawn(Publisher { plan, live, state: Arc::clone(&state) }.run(posted));
+        tokio::spawn(Publisher { live, state: Arc::clone(&state) }.run(posted));
         let places = Places::new(REQUESTS.0, LARGE_REQUESTS.0);
         Arc::clone(all.entry(key).insert_entry(Arc::new(Handle { posts, places, state })).get())
     }
@@ -242,7 +243,7 @@ impl Publishers {
             ),
             TrySendError::Closed(_) => stops(),
         })?;
-        answered.await.map_err(|_| stops())?
+        Ok(answered.await.map_err(|_| stops())??)
     }
 }
 

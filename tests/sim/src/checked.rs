@@ -17,6 +17,10 @@ pub struct Checked {
     pub scans: usize,
     /// Events that came too late.
     pub too_late: u64,
+    /// Posts whose senders were told that all their events count.
+    pub successes: usize,
+    /// Posts whose senders were told of dead letters.
+    pub refusals: usize,
     /// Parts that streams had in the end.
     pub parts: usize,
 }
@@ -29,6 +33,8 @@ impl AddAssign for Checked {
         self.queries += other.queries;
         self.scans += other.scans;
         self.too_late += other.too_late;
+        self.successes += other.successes;
+        self.refusals += other.refusals;
         self.parts += other.parts;
     }
 }

@@ -11,6 +11,7 @@ mod letters;
 mod model;
 mod owner;
 mod plans;
+mod posting;
 mod producer;
 mod published;
 mod schemas;

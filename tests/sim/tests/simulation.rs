@@ -85,7 +85,18 @@ fn views_are_the_models_under_mixed_faults() {
     for seed in 0..40 {
         all += run(seed, Scenario::with_views(seed)).views;
     }
-    let Checked { rows, deletions, snapshots, queries, scans, too_late, parts } = all;
+    let Checked {
+        rows,
+        deletions,
+        snapshots,
+        queries,
+        scans,
+        too_late,
+        successes,
+        refusals,
+        parts,
+    } = all;
+    assert!(successes > 20 && refusals > 5, "{all:?}");
     assert!(rows > 1_000 && snapshots > 100 && queries > 100, "{all:?}");
     assert!(deletions > 0 && scans > 0 && too_late > 0 && parts > 0, "{all:?}");
 }

@@ -9,12 +9,12 @@ pub(super) mod stripe;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use cortado_sdk::publisher::Flaw;
 use cortado_stream::{StreamPlan, refused_line};
 use serde_json::value::RawValue;
 
 use super::framed::{Framed, Limits};
 use crate::answer::Refused;
-use crate::invalid::Flaw;
 use crate::products::Product;
 use event::Event;
 

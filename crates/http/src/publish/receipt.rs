@@ -2,20 +2,14 @@
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use cortado_protocol::stream::Place;
-use cortado_sdk::publisher::{Events, Stored};
-use cortado_stream::StreamPlan;
+use cortado_sdk::publisher::{Flaw, Invalid, Verdict};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::answer::{Answer, refusal};
-use crate::invalid::{self, Flaw, Invalid, flaws, sentence};
-
-/// Most dead letters that a receipt lists.
-const LISTED: usize = 4_096;
 
 /// What became of the events of a request.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Serialize, ToSchema)]
 pub(crate) struct Receipt {
     /// If an event does not count: what happened and what to do, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,79 +49,22 @@ pub(crate) struct NotValid {
 }
 
 impl Receipt {
-    /// The receipt for the batches of a request. `lines` has the line of each event of the request, and `place` says
-    /// which of these each event of the batches is.
-    pub(super) fn of<'b>(
-        plan: &StreamPlan,
-        batches: impl Iterator<Item = (&'b Events, &'b Stored)>,
-        lines: &[u64],
-        place: impl Fn(usize) -> usize,
-    ) -> Self {
-        let mut places = (0..).map(place);
-        let mut receipt = Self { received: lines.len(), ..Self::default() };
-        for (number, (events, stored)) in batches.enumerate() {
-            if number == 0 {
-                (receipt.publisher, receipt.batch) = (stored.publisher.clone(), stored.place.batch);
-            }
-            let flaws = (stored.place.position..).zip(flaws(plan, events, stored));
-            for ((position, flaw), at) in flaws.zip(&mut places) {
-                match flaw {
-                    Some(flaw) => {
-                        receipt.add(flaw, Place { position, ..stored.place }, lines[at], at)
-                    }
-                    None => receipt.accepted += 1,
-                }
-            }
-        }
-        receipt
-    }
-
-    fn add(
-        &mut self,
-        Flaw { kind, reason, path, is_too_late }: Flaw,
-        letter: Place,
-        line: u64,
-        at: usize,
-    ) {
-        self.too_late += usize::from(is_too_late);
-        self.dead_count += 1;
-        if self.dead.len() < LISTED {
-            let (id, event) = (letter.to_text(), at + 1);
-            self.dead.push(NotValid { line, event, id, output: kind.output(), reason, path });
-        }
-    }
-
-    /// Whether all events count, or so many are dead letters.
-    pub(super) const fn is_as_foreseen(&self, dead: usize) -> bool {
-        self.accepted == self.received || self.dead_count == dead
-    }
-
-    /// The first dead letters, by their places in the request.
-    pub(super) fn flaws(&self) -> impl Iterator<Item = (usize, Flaw)> {
-        self.dead.iter().take(invalid::LISTED).map(|NotValid { event, reason, path, .. }| {
-            (event - 1, Flaw { path: path.clone(), ..Flaw::new(reason) })
-        })
-    }
-
-    /// What its sender is told, unless all events count.
-    pub(super) fn refusal(&self) -> Option<String> {
-        let NotValid { event, reason, path, .. } = self.dead.first()?;
-        let first = sentence((self.dead_count, self.received), *event, reason, path);
-        let others = match self.received - self.dead_count {
-            0 => "",
-            _ if self.accepted > 0 => "; the other events count",
-            _ => {
-                "; the other events have no ids of their own, so this attempt has not stored them: post them again, unless an earlier attempt may have"
-            }
-        };
-        Some(format!("{first}; the dead letters keep that{others}"))
-    }
-
-    /// It is a success only if all events count.
-    pub(super) fn answer(self) -> Response {
-        match self.refusal() {
-            None => Answer::json(&self).to(&HeaderMap::new()),
-            error => refusal(StatusCode::UNPROCESSABLE_ENTITY, &Self { error, ..self }),
+    /// The answer with a verdict. `lines` has the line of each event of the request.
+    pub(super) fn answer(verdict: Verdict, lines: &[u64]) -> Response {
+        let error = verdict.refusal();
+        let Verdict { first, received, accepted, dead_count, too_late, dead } = verdict;
+        let (publisher, batch) = first.map(|(name, place)| (name, place.batch)).unwrap_or_default();
+        let dead = Vec::from_iter(dead.into_iter().map(
+            |(at, letter, Flaw { kind, reason, path, .. })| {
+                let (line, id) = (lines[at], letter.to_text());
+                NotValid { line, event: at + 1, id, output: kind.output(), reason, path }
+            },
+        ));
+        let receipt =
+            Self { error, publisher, batch, received, accepted, dead_count, too_late, dead };
+        match receipt.error {
+            None => Answer::json(&receipt).to(&HeaderMap::new()),
+            Some(_) => refusal(StatusCode::UNPROCESSABLE_ENTITY, &receipt),
         }
     }
 }

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::{Caller, Role};
+use cortado_sdk::publisher::{Chosen, Offer, Posted};
 
 use super::form::{Coding, Form};
 use super::framed::{self, Framed, Limits};
@@ -21,7 +22,7 @@ use crate::answer::{Refused, refusal};
 use crate::body::{self, BODY_BYTES, BODY_TIME};
 use crate::names::{self, Asker, Purpose};
 use crate::products::Product;
-use crate::publisher::{Chosen, Offer, Posted, StreamPort};
+use crate::publisher::StreamPort;
 use crate::publishers::{Place, Route, Size};
 use crate::request_id::Routine;
 use crate::site::Site;
@@ -223,30 +224,24 @@ impl Request<'_> {
         let offer = Offer { batches: batches.into(), is_strict: self.order.is_strict, without_ids };
         let publishers = &self.site.publishers;
         let posted = match lines.is_empty() {
-            true => Posted::Stored(Chosen::default(), Vec::new()),
+            true => Posted::Stored(Chosen::default()),
             false => publishers.post(route, offer, self.is_tiny(body.len())).await?,
         };
-        let (Chosen { batches, places, foreseen }, stored) = match posted {
-            Posted::Stored(chosen, stored) => (chosen, stored),
+        let chosen = match posted {
+            Posted::Stored(chosen) => chosen,
             Posted::Invalid(invalid) => {
                 return Ok(refusal(StatusCode::BAD_REQUEST, &StrictProblem::of(invalid, &lines)));
             }
         };
-        let is_all_valid = stored.iter().all(|stored| stored.is_all_valid);
-        let is_quick = is_all_valid && (translation.is_none() || body.len() <= TINY_BYTES);
+        let is_quick = chosen.is_all_valid() && (translation.is_none() || body.len() <= TINY_BYTES);
         let answer = move || {
-            let batches = batches.iter().zip(&stored);
-            let place = |at: usize| places.as_ref().map_or(at, |places| places[at]);
-            let receipt = Receipt::of(&plan, batches.clone(), &lines, place);
-            if foreseen.is_some_and(|dead| !receipt.is_as_foreseen(dead)) {
-                return Err(changed_meanwhile());
-            }
-            let arrivals =
-                batches.flat_map(|(events, stored)| events.lines().map(|_| stored.sent_at_ms));
-            Ok(match (translation, receipt.refusal()) {
-                (Some(own), Some(why)) => own.product.refuse_events(why, receipt.flaws()),
-                (Some(translation), None) => translation.answer(arrivals),
-                (None, _) => receipt.answer(),
+            let verdict = chosen.verdict(&plan).ok_or_else(changed_meanwhile)?;
+            let Some(translation) = translation else {
+                return Ok(Receipt::answer(verdict, &lines));
+            };
+            Ok(match verdict.refusal() {
+                Some(why) => translation.product.refuse_events(why, verdict.flaws()),
+                None => translation.answer(chosen.arrivals()),
             })
         };
         if is_quick { answer() } else { publishers.work(answer).await? }

@@ -127,6 +127,10 @@ impl<P: Port> Live<P> {
         }
     }
 
+    pub(super) fn plan(&self) -> &StreamPlan {
+        &self.plan
+    }
+
     /// Whether it has a generation that takes batches.
     pub fn is_open(&self) -> bool {
         self.open.is_some()
@@ -269,7 +273,7 @@ impl<P: Port> Live<P> {
     ///
     /// # Errors
     /// Like [`Live::open`] and [`Live::look`].
-    pub async fn preview(&mut self, batches: &[Events]) -> Result<Stored, ClientError> {
+    pub(super) async fn preview(&mut self, batches: &[Events]) -> Result<Stored, ClientError> {
         self.sent_at = Instant::now();
         self.look_for(batches).await?;
         self.port.check_clock(Reading::now()).await?;

@@ -63,7 +63,7 @@ fn drawn(seed: u64, number: usize, scenario: &Scenario) -> (Feed, Habits) {
     let pace = if scenario.schemas.is_empty() { Duration::ZERO } else { PACE };
     let (leaving, after) = scenario.leaving;
     let habits = Habits {
-        way: if (seed / 8 + number as u64) % 4 == 3 { Way::Live } else { Way::Repeatable },
+        way: if (seed / 8 + number as u64) % 4 >= 2 { Way::Live } else { Way::Repeatable },
         begins: turn + scenario.views.map_or(Duration::ZERO, |views| views.head_start),
         pace: scenario.views.map_or(pace, |views| views.pace),
         leaves: (number < leaving).then_some(after),

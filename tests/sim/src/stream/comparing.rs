@@ -173,6 +173,7 @@ impl StreamOwner {
             // The analyst compares the rest.
             return Ok(());
         }
+        self.check_answers((self.retention == Retention::None).then_some(&BTreeSet::new()))?;
         if self.retention != Retention::None {
             return self.compare_kept(end, &model, &rows);
         }

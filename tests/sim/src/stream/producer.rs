@@ -16,9 +16,10 @@ use cortado_stream::StreamPlan;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 
+use super::clock::SENT_AFTER_MS;
 use super::feed::{Feed, Line};
-use super::letters;
 use super::published::{Published, Watch};
+use super::{letters, posting};
 use crate::hosted::{Hosted, Machine, Outside, elapsed, owner_of, with_clock};
 
 /// After these refusals a user starts the publisher again: the stream is not ready, or a coordinator knows more or less
@@ -35,7 +36,7 @@ pub(super) enum Way {
     Repeatable,
     /// As for posts.
     Live,
-    /// The same, with the dead letters of the stream as its feed.
+    /// As for the dead letters of the stream, which are its feed.
     Replay,
 }
 
@@ -110,7 +111,13 @@ impl Producer {
         }
         loop {
             let (doing, clock) = (format!("publishing as {}", self.feed.name), self.feed.clock);
-            let process = || with_clock(move |now| clock.shows(now), self.publish());
+            // A post names the time of the clock.
+            let later = Duration::from_millis(if self.habits.way == Way::Live {
+                SENT_AFTER_MS as u64
+            } else {
+                0
+            });
+            let process = || with_clock(move |now| clock.shows(now) + later, self.publish());
             match self.machine.insist(&doing, may_pass, process).await {
                 // Its batches name the time at which it was opened, so it needs another name.
                 Err(error) if error.to_string().contains("clock") => {
@@ -130,9 +137,13 @@ impl Producer {
     }
 
     fn payload(&self, lines: &[Line]) -> Bytes {
-        let payload = Bytes::from(String::from_iter(lines.iter().map(|line| line.text() + "\n")));
-        self.published.borrow_mut().made.insert(payload.clone(), lines.to_vec());
-        payload
+        self.note_made(lines);
+        Bytes::from(String::from_iter(lines.iter().map(|line| line.text() + "\n")))
+    }
+
+    fn note_made(&self, lines: &[Line]) {
+        let made = lines.iter().map(|line| (line.text(), line.clone()));
+        self.published.borrow_mut().made.extend(made);
     }
 
     /// Its publisher has said that these lines count.
@@ -217,17 +228,38 @@ impl Producer {
         let options =
             LiveOptions { name, naming: Naming::Numbered, backfill, disorder_ms: DISORDER_MS };
         let mut live = Live::new(port, plan.clone(), options);
-        for (at, (lines, _)) in self.feed.batches().enumerate().skip(self.done.get()) {
-            let mut events = Events::default();
-            for text in String::from_utf8_lossy(&self.payload(lines)).lines() {
-                events.push(publisher::Line::new(&plan, Rules::NEWEST, text.as_bytes()));
+        self.published.borrow_mut().retired_ms.remove(&self.number);
+        for (at, (lines, low_ms)) in self.feed.batches().enumerate().skip(self.done.get()) {
+            if self.habits.way == Way::Live {
+                let earlier = self.feed.batches().nth(at / 3).map_or(&[][..], |(lines, _)| lines);
+                self.post(&mut live, &plan, &posting::with_retries(lines, earlier, *low_ms))
+                    .await?;
+            } else {
+                let mut events = Events::default();
+                for text in String::from_utf8_lossy(&self.payload(lines)).lines() {
+                    events.push(publisher::Line::new(&plan, Rules::NEWEST, text.as_bytes()));
+                }
+                live.send_dated(&events, Some(self.feed.sent_at_ms())).await?;
+                self.deliver(lines);
             }
-            live.send_dated(&events, Some(self.feed.sent_at_ms())).await?;
-            self.deliver(lines);
             self.done.set(at + 1);
             self.pause().await;
             self.rest(at).await;
         }
         Ok(live.end().await?)
+    }
+
+    async fn post(
+        &self,
+        live: &mut Live<PublisherPort<'_>>,
+        plan: &StreamPlan,
+        lines: &[Line],
+    ) -> Result<(), Error> {
+        self.note_made(lines);
+        let retired_ms = self.published.borrow().retired_ms.get(&self.number).copied();
+        let mut answers = posting::post(live, plan, lines).await?;
+        answers.iter_mut().for_each(|answer| answer.retired_ms = retired_ms);
+        self.published.borrow_mut().answers.append(&mut answers);
+        Ok(())
     }
 }

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest};
+use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest, StreamResponse};
 use cortado_protocol::{Edge, content_hash};
 use tokio::sync::Notify;
 
 use super::clock::FUTURE_MS;
 use super::feed::Line;
+use super::posting::Answer;
 use super::schemas;
 use crate::hosted::{Message, Returned, Witness};
 use crate::opening::opened_by;
@@ -24,8 +25,12 @@ pub(super) struct Published {
     pub(super) generations: Vec<Generation>,
     /// The producers that have neither finished nor gone.
     pub(super) running: usize,
-    /// The lines of each payload that a producer has made.
-    pub(super) made: BTreeMap<Bytes, Vec<Line>>,
+    /// The lines that producers have made, by their texts.
+    pub(super) made: BTreeMap<String, Line>,
+    /// What the senders of posts were told.
+    pub(super) answers: Vec<Answer>,
+    /// For each producer, the time before which its running process has learned that events are retired.
+    pub(super) retired_ms: BTreeMap<usize, i64>,
     /// The payloads of which each producer was told that they count.
     pub(super) delivered: Vec<(usize, Bytes)>,
 }
@@ -157,8 +162,9 @@ impl Witness for Watch {
         // An end may ask for the number of a batch whose outcome is unknown. The nodes decide between the two.
         let Some(header) = header.filter(|header| !header.last) else { return Ok(()) };
         let edge = header.edge();
-        let lines = match published.made.get(payload) {
-            Some(lines) => lines.clone(),
+        let texts = String::from_utf8_lossy(payload);
+        let lines = match texts.lines().map(|text| published.made.get(text).cloned()).collect() {
+            Some(lines) => lines,
             None if edge.is_statement() && number == 0 => Vec::new(),
             None => return Err(format!("no producer has made {payload:?}")),
         };
@@ -182,6 +188,12 @@ impl Witness for Watch {
             (Message::Request(request), Some(ClientResponse::Status(_))) => {
                 let Some(edge) = opened_by(request) else { return Ok(()) };
                 published.generation(edge, self.producer).is_open = true;
+            }
+            (_, Some(ClientResponse::Stream(StreamResponse::Status(status)))) => {
+                if let Some(retired) = status.retired {
+                    published.retired_ms.insert(self.producer, retired.before_ms);
+                }
+                return Ok(());
             }
             (Message::Request(request), Some(ClientResponse::Coverage(there)))
                 if let ClientRequest::Stream(_, StreamRequest::Coverage { edge, .. }) =

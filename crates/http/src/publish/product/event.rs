@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use cortado_protocol::limits::EVENT_BYTES;
+use cortado_sdk::publisher::Flaw;
 use cortado_stream::{SentTime, StreamPlan};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::answer::Refused;
-use crate::invalid::Flaw;
 
 /// The field in which Lago and Stripe have the time.
 const TIMESTAMP: &str = "timestamp";

@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use cortado_sdk::publisher::Flaw;
 use cortado_stream::time_text;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,6 @@ use utoipa::ToSchema;
 
 use super::event::{Event, elements, parse};
 use crate::answer::Refused;
-use crate::invalid::Flaw;
 use crate::publish::framed::Limits;
 use crate::publish::ids::uuid_of;
 

@@ -1,12 +1,12 @@
 //! OpenMeter's ingest, which LiteLLM's callback also uses: a CloudEvent, or an array of them.
 
+use cortado_sdk::publisher::Flaw;
 use cortado_stream::parse_time;
 use data_encoding::BASE64;
 use serde_json::value::RawValue;
 
 use super::event::{Event, elements, parse};
 use crate::answer::Refused;
-use crate::invalid::Flaw;
 use crate::publish::framed::Limits;
 
 /// The field for data that were given to a client as bytes.

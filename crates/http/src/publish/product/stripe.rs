@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::Rules;
+use cortado_sdk::publisher::Flaw;
 use cortado_stream::{StreamPlan, time_text};
 use percent_encoding::percent_decode;
 use serde::Serialize;
@@ -14,7 +15,6 @@ use uuid::Uuid;
 
 use super::event::{Event, check_size, parse};
 use crate::answer::Refused;
-use crate::invalid::Flaw;
 use crate::publish::ids::Key;
 
 const PARAMETERS: [&str; 4] = ["event_name", "identifier", "payload", "timestamp"];

@@ -48,6 +48,12 @@ pub(super) fn insert(stream: &str, events: &[Row]) -> String {
     format!("INSERT INTO {stream} VALUES {}", events.join(", "))
 }
 
+/// A post with the id of an event, a later time in its pane, and another cost.
+pub(super) fn retry((id, cost): &Row) -> String {
+    let time = time_text(FIRST_MS + id * STEP_MINUTES * 60_000 + 1);
+    format!(r#"{{"id":{id},"time":"{time}","k":{},"cost":{}}}"#, id % CUSTOMERS, cost + 1)
+}
+
 /// The costs by their ids; `None` for a deleted event.
 pub(super) type Events = BTreeMap<i64, Option<i64>>;
 

@@ -5,13 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_backup::{Repository, Selection, Watcher};
+use cortado_protocol::Rules;
+use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::{Caller, Role};
-use cortado_sdk::{Error, terms};
+use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming};
+use cortado_sdk::upload::PublisherPort;
+use cortado_sdk::{Error, requests, terms};
 use cortado_session::inside::Inside;
 use cortado_session::{Script, Session};
+use cortado_stream::StreamPlan;
 use tempfile::TempDir;
 
 use super::answer::Answer;
+use super::events::{self, OnEvents, STREAMS};
 use super::script::{self, Scope};
 use super::serial::{Effect, Observed};
 use crate::hosted::{Connection, SessionPort, elapsed};
@@ -71,7 +77,7 @@ impl Backup {
         Ok(Self { folder, moment: Moment { during: began..=elapsed(), scope } })
     }
 
-    /// Restores it into a new cluster, and reads what an owner has there. A repeat skips what exists.
+    /// Restores it into a new cluster, and reads what an owner has there, before and after retries. A repeat skips what exists.
     pub(super) async fn restore(
         &self,
         connection: Arc<Connection>,
@@ -89,8 +95,46 @@ impl Backup {
             &Traced,
         ))
         .await?;
-        self.moment.read(&mut SessionPort::new(admin.acting_as(owner)).into_session(), "").await
+        let owner = admin.acting_as(owner);
+        let mut session = SessionPort::new(owner.clone()).into_session();
+        let mut seen = self.moment.read(&mut session, "").await?;
+        if self.moment.scope.is_some() {
+            Box::pin(resend(owner, &mut session)).await?;
+            seen.extend(self.moment.read(&mut session, "").await?);
+        }
+        Ok(seen)
     }
+}
+
+/// Posts the id of each kept event again, with another time and another cost. None of these may count.
+async fn resend(owner: Inside, session: &mut Session) -> Result<(), Error> {
+    for stream in requests::jobs::<ListedJob>(&owner).await?.jobs {
+        let Some(name) = STREAMS.into_iter().find(|name| stream.is_stream && *name == stream.plan)
+        else {
+            continue;
+        };
+        let Answer::Rows(kept) = Answer::of(execute(session, &OnEvents::Select.sql(name)).await)?
+        else {
+            continue;
+        };
+        let text = requests::spec(&owner, stream.job).await?.plan_toml;
+        let (plan, mut events) =
+            (StreamPlan::parse(&text).expect("a node took the plan"), Events::default());
+        for text in kept.iter().map(events::retry) {
+            events.push(Line::new(&plan, Rules::NEWEST, text.as_bytes()));
+        }
+        let options = LiveOptions {
+            name: "retries".to_owned(),
+            naming: Naming::Numbered,
+            backfill: true,
+            disorder_ms: 0,
+        };
+        let mut live =
+            Live::new(PublisherPort::new(Arc::new(owner.clone()), stream.job, &()), plan, options);
+        live.send(&events).await?;
+        live.end().await?;
+    }
+    Ok(())
 }
 
 fn operator(connection: Arc<Connection>) -> (Inside, Session) {

@@ -258,6 +258,8 @@ impl Checker<'_> {
         if end.events != expected {
             return Err(format!("expected {expected:?} in the end, got {:?}", end.events));
         }
+        let late = with(Fate::TooLate).collect();
+        [self.checked.successes, self.checked.refusals] = owner.check_answers(Some(&late))?;
         self.checked.too_late = expected.retired;
         self.checked.parts = self.checkpoints.parts();
         let dropped = self.analyst.journal.dropped_rows("deadletter.validation", &self.checkpoints);

@@ -1,24 +1,29 @@
 //! The events of a request that do not count, and why.
 
-use cortado_sdk::publisher::{Events, Stored};
 use cortado_stream::{Kind, StreamPlan, TOO_LATE, dead_letters};
 
+use crate::publisher::events::Events;
+use crate::publisher::live::Stored;
+
 /// Most invalid events that a refusal lists.
-pub(crate) const LISTED: usize = 100;
+pub(super) const LISTED: usize = 100;
 
 /// Why an event does not count.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Flaw {
-    pub(crate) kind: Kind,
-    pub(crate) reason: String,
+pub struct Flaw {
+    /// The output that has its dead letter.
+    pub kind: Kind,
+    /// What is wrong.
+    pub reason: String,
     /// Where in the event the reason is: a JSON Pointer (RFC 6901), or nothing.
-    pub(crate) path: String,
+    pub path: String,
     /// Whether the event is valid, but its window is retired.
-    pub(crate) is_too_late: bool,
+    pub is_too_late: bool,
 }
 
 impl Flaw {
-    pub(crate) fn new(reason: impl Into<String>) -> Self {
+    /// A flaw of the whole event.
+    pub fn new(reason: impl Into<String>) -> Self {
         Self {
             kind: Kind::Validation,
             reason: reason.into(),
@@ -28,7 +33,7 @@ impl Flaw {
     }
 
     /// A flaw of a top-level field.
-    pub(crate) fn at(key: &str, reason: impl Into<String>) -> Self {
+    pub fn at(key: &str, reason: impl Into<String>) -> Self {
         Self {
             path: format!("/{}", key.replace('~', "~0").replace('/', "~1")),
             ..Self::new(reason)
@@ -36,13 +41,13 @@ impl Flaw {
     }
 
     /// The keys of its path.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = String> {
+    pub fn keys(&self) -> impl Iterator<Item = String> {
         self.path.split('/').skip(1).map(|key| key.replace("~1", "/").replace("~0", "~"))
     }
 }
 
 /// For each event of a batch its flaw, if it has one.
-pub(crate) fn flaws<'b>(
+pub(super) fn flaws<'b>(
     plan: &'b StreamPlan,
     events: &'b Events,
     stored: &'b Stored,
@@ -67,23 +72,23 @@ pub(crate) fn flaws<'b>(
 
 /// The invalid events for which a request is refused.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Invalid {
+pub struct Invalid {
     /// The events of the request, valid or not.
-    pub(crate) received: usize,
+    pub received: usize,
     /// The places of those that are not valid, from 0.
-    pub(crate) places: Vec<usize>,
+    pub places: Vec<usize>,
     /// The first ones, with their places.
-    pub(crate) listed: Vec<(usize, Flaw)>,
+    pub listed: Vec<(usize, Flaw)>,
 }
 
 impl Invalid {
     /// Those among some batches, if these are stored on the same terms.
-    pub(crate) fn among(plan: &StreamPlan, batches: &[Events], terms: &Stored) -> Self {
+    pub(super) fn among(plan: &StreamPlan, batches: &[Events], terms: &Stored) -> Self {
         batches.iter().flat_map(|events| flaws(plan, events, terms)).collect()
     }
 
     /// Takes the outcome of the next event.
-    pub(crate) fn push(&mut self, flaw: Option<Flaw>) {
+    fn push(&mut self, flaw: Option<Flaw>) {
         self.places.extend(flaw.is_some().then_some(self.received));
         let listed = flaw.filter(|_| self.listed.len() < LISTED);
         self.listed.extend(listed.map(|flaw| (self.received, flaw)));
@@ -91,7 +96,7 @@ impl Invalid {
     }
 
     /// A sentence about the first one.
-    pub(crate) fn message(&self) -> String {
+    pub fn message(&self) -> String {
         let Some((at, Flaw { reason, path, .. })) = self.listed.first() else {
             return String::new();
         };
@@ -101,7 +106,7 @@ impl Invalid {
 }
 
 /// Says how many of all events are not valid, and why the first one is not. Its number counts from 1.
-pub(crate) fn sentence(
+pub(super) fn sentence(
     (count, all): (usize, usize),
     event: usize,
     reason: &str,
