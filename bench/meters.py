@@ -10,7 +10,7 @@ from datetime import timedelta
 from functools import partial
 from itertools import cycle
 from pathlib import Path
-from statistics import linear_regression, mean, median
+from statistics import mean, median
 
 from cluster import Cluster
 from events import Events, percentile
@@ -29,6 +29,7 @@ from meter.age import (
     resident,
 )
 from meter.clickhouse import start_clickhouse
+from meter.ids import Filled
 from meter.nodes import MEMORY_MIB, NODES, Meter, start_meter
 from meter.pause import pause_millis
 from meter.soak import soak
@@ -175,24 +176,19 @@ class Bench:
         yield Figure(what, median(millis[large]), median(millis[small]))
 
     def ids(self) -> Iterator[Figure]:
-        usage, steps = Usage(self.scaled(20_200_000), span=timedelta(hours=20)), 20
-        ids = usage.events - usage.events // 100
-        files, memory = usage.files(self.work, steps), []
-        with self.meter() as meter:
-            for file in files:
-                meter.publish(file)
-                meter.catch_up()
-                memory.append(sum(node.resident for node in meter.footprints()))
-            # The oldest ids must still be known.
-            meter.publish(usage.file(self.work, range(usage.events // 1000)))
-            check("the totals", meter.totals("monthly"), usage.totals())
-            # Buffers and caches of a fixed size fill during the first steps.
-            warm = steps // 4
-            slope = linear_regression(range(warm, steps), memory[warm:]).slope * steps / ids
-            yield Figure(f"{ids:,} ids in the horizon: growth of all nodes' memory, bytes an id", slope)
-            yield Figure("all nodes' whole memory, bytes an id", memory[-1] / ids)
-            yield Figure("all nodes' scratch files, bytes an id", sum(of.scratch for of in meter.footprints()) / ids)
-            yield peak_memory(meter)
+        many, few = self.scaled(100_000_000), self.scaled(1_000_000)
+        with self.meter("large") as large, self.meter("small") as small:
+            both = [Filled(large, self.work, many), Filled(small, self.work, few)]
+            for filled in both:
+                filled.fill()
+            what = f"with {many:,} kept ids ÷ with {few:,}"
+            yield Figure(f"single posts a second, {what}", *in_turns(self.runs, *(of.post_rate for of in both)))
+            rates = in_turns(self.runs, *(partial(of.bulk_rate, few) for of in both))
+            yield Figure(f"bulk events a second, {what}", *rates)
+            yield Figure("all nodes' scratch files, bytes an id", sum(of.scratch for of in large.footprints()) / many)
+            peak, pauses = peak_memory(large), in_turns(self.runs, *(of.failover_millis for of in both))
+            yield Figure(f"ms until a total has new events after the coordinator is killed, {what}", *pauses)
+            yield max(peak, peak_memory(large))
 
     def scans(self) -> Iterator[Figure]:
         usage = Usage(self.scaled(10_000_000))

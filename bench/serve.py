@@ -134,17 +134,23 @@ class Bench:
             print(f"| {what} | {derived:,.0f} | {own:,.0f} | {own / derived:.2f} |", flush=True)
 
     def against(self) -> None:
-        """Single posts, by turns with the programs in BENCH_AGAINST."""
+        """Single posts and spendings, by turns with the programs in BENCH_AGAINST."""
         program = Path(os.environ["BENCH_AGAINST"]).resolve() / "cortado"
 
         def rate(meter: Meter) -> float:
             return send(meter, POST, CLIENTS, self.seconds).per_second
 
+        print_table("a second", "these programs", "the others", "ratio")
         with start_meter(program, self.work / "cluster-against") as other:
             meters = [self.meter, replace(self, meter=other).meter]
             ours, theirs = in_turns(self.runs, *(partial(rate, meter) for meter in meters))
-        print_table("a second", "these programs", "the others", "ratio")
-        print(f"| single events | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
+            print(f"| single events | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
+            for meter in meters:
+                meter.settle()
+            ports = (port_of(self.meter), port_of(other))
+            both = Transactions(*ports, CLIENTS, self.runs, self.seconds, self.meter, self.scale)
+            both.compare("spendings", both.begin_spending(10_000, are_both_meters=True))
+            both.check_balances()
 
     def during(self, work: Callable[[int], object], request: Request) -> Load:
         """Sends one request at a time, while some numbered work is done again and again."""

@@ -58,9 +58,10 @@ class Transactions:
         print(f"| {what} | {ours:,.0f} | {theirs:,.0f} | {ours / theirs:.2f} |", flush=True)
         return ours, theirs
 
-    def begin_spending(self, customers: int) -> str:
-        self.ours.sql(f"CREATE STREAM {CHARGES} WITH (time = 'time')")
-        self.theirs.sql(f"CREATE TABLE {CHARGES}")
+    def begin_spending(self, customers: int, are_both_meters: bool = False) -> str:
+        stream = f"CREATE STREAM {CHARGES} WITH (time = 'time')"
+        self.ours.sql(stream)
+        self.theirs.sql(stream if are_both_meters else f"CREATE TABLE {CHARGES}")
         self.begin(customers)
         return SPENDING.format(customers=customers)
 
