@@ -1,5 +1,6 @@
 //! An id counts once for as long as its event is kept, and the first event to arrive counts.
 
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, wait_for};
 
@@ -12,7 +13,8 @@ tests::share_cluster!(
         the_first_event_counts_whatever_time_a_repeat_has,
         no_retirement_changes_which_event_counts,
         queries_warn_of_a_conflict_until_it_is_acknowledged,
-        an_insert_finds_an_event_of_a_later_time
+        an_insert_finds_an_event_of_a_later_time,
+        a_request_with_a_key_counts_once_in_a_stream_without_ids
     ]
 );
 
@@ -113,6 +115,33 @@ fn an_insert_finds_an_event_of_a_later_time(cluster: Cluster) {
     let meter = Meter::on(cluster, &[&format!("{USAGE}, horizon = '3d')")]);
     meter.post(&[event("a", "06-03", 1)]);
     meter.sql("INSERT INTO usage VALUES ('a', '2024-06-01', 2)").run().exits(2, &["23505"]);
+}
+
+fn a_request_with_a_key_counts_once_in_a_stream_without_ids(cluster: Cluster) {
+    let stream = "CREATE STREAM usage (time timestamp DEFAULT now(), n bigint) WITH (id = false)";
+    let meter = Meter::on(cluster, &[stream, TOTAL]);
+    let ClientResponse::Spec(spec) =
+        meter.cluster.request(&ClientRequest::Spec(meter.job().parse().unwrap()))
+    else {
+        panic!("the stream does not describe itself")
+    };
+    assert!(!cortado_stream::StreamPlan::parse(&spec.plan_toml).unwrap().has_horizon());
+    for key in ["a", "b", "a"] {
+        let answer = meter.send_with(
+            "POST",
+            "streams/usage/events",
+            ("Idempotency-Key", key),
+            r#"{"n": 1}"#,
+        );
+        assert_eq!(answer.status, 200);
+        meter.csv("VACUUM usage");
+    }
+    meter.post(&[json!({ "n": 10 }), json!({ "n": 10 })]);
+    assert_eq!(meter.csv("FROM total"), ["22"]);
+    meter.csv("DELETE FROM usage WHERE n = 1; UPDATE usage SET n = 20");
+    meter.send_with("POST", "streams/usage/events", ("Idempotency-Key", "a"), r#"{"n": 1}"#);
+    assert_eq!(meter.csv("FROM total"), ["40"]);
+    meter.events(&["check"]);
 }
 
 #[test]

@@ -80,6 +80,36 @@ fn windows_get_revisions_from_parts_after_a_restart() {
 }
 
 #[test]
+fn without_a_horizon_the_first_event_counts_for_as_long_as_it_is_kept() {
+    let meter = start(Cluster::up(3), &PLAN.replace("horizon = \"2d\"", "retention = '16d'"));
+    let counts = |received| {
+        let checked = check(&meter, received);
+        ["counted", "duplicates", "dead"].map(|count| checked[count].as_u64().unwrap())
+    };
+    let days = "SELECT id, time::date FROM usage ORDER BY id";
+    meter.post(&[prompt(1, "11-02T10:00", "acme", 1), prompt(2, "11-10T10:00", "acme", 1)]);
+    assert_eq!(counts(2), [2, 0, 0]);
+    meter.csv("VACUUM usage");
+    // Retries with a later and an earlier time, and another event with a taken id.
+    meter.post(&[prompt(1, "11-12T10:00", "acme", 1), prompt(2, "11-01T10:00", "acme", 1)]);
+    meter.post(&[prompt(2, "11-03T10:00", "birch", 1)]);
+    assert_eq!(counts(5), [2, 2, 1]);
+    assert_eq!(meter.csv(days), ["1,2024-11-02", "2,2024-11-10"]);
+    let audit = meter.events(&["audit", "--out", &meter.write("audit.db", ""), "--json"]).json();
+    assert_eq!([&audit["counted"], &audit["duplicates"], &audit["conflicts"]], [2, 2, 1]);
+
+    // The retry of a retired event does not take its place, and a late event blocks nothing.
+    meter.post(&[prompt(3, "11-22T10:00", "acme", 1)]);
+    meter.await_retirement(2);
+    meter.csv("VACUUM usage");
+    meter.cluster.cortado(&["local", "restart"]).run().ok();
+    assert_eq!(meter.try_post(&[prompt(4, "11-01T10:00", "acme", 1)]).status, 422);
+    meter.post(&[prompt(4, "11-12T10:00", "acme", 1), prompt(1, "11-13T10:00", "acme", 1)]);
+    assert_eq!(counts(9), [4, 3, 1]);
+    assert_eq!(meter.csv(days), ["2,2024-11-10", "3,2024-11-22", "4,2024-11-12"]);
+}
+
+#[test]
 fn dead_letters_are_erased_and_sql_changes_nothing() {
     let meter = start(Cluster::up(1), PLAN);
     meter.post(&[

@@ -396,14 +396,40 @@ fn a_window_that_is_touched_is_published_again_before_what_touches_it() {
 }
 
 #[test]
+fn large_windows_that_touch_each_other_come_into_one_round() {
+    let (a, plan) = (publisher("a", false), plan());
+    let (mut state, starts) = (State::default(), [0, 5_000, 10_000]);
+    let large = |(start_ms, number)| {
+        let windows = vec![WindowCount { key: (0, start_ms), events: 50_000 }];
+        Brief { windows, received: 50_000, ..brief(&a, number, start_ms, 60_000) }
+    };
+    state.read((seconds(1), false), &plan, starts.into_iter().zip(0..).map(large).collect(), None);
+    for number in 0..3 {
+        let round = state.next_round(&plan, Some(60_000), None).unwrap();
+        publish(&mut state, number, &round);
+    }
+    state.read((seconds(2), false), &plan, starts.into_iter().zip(3..).map(large).collect(), None);
+    let is_published = (0..4).any(|_| {
+        let round = state.next_round(&plan, Some(60_000), None).unwrap();
+        let keys = Vec::from_iter(round.wanted.windows.iter().map(|window| window.key));
+        let touch = |key: &WindowKey| Touch {
+            window: *key,
+            other: (0, (key.1 + 5_000) % 15_000),
+            batches: state.cut(),
+        };
+        let touches = Vec::from_iter(keys.iter().map(touch));
+        state.windows.touch(&mut state.index, &keys, &touches).is_empty() && keys.len() == 3
+    });
+    assert!(is_published);
+}
+
+#[test]
 fn what_two_coordinators_published_without_knowing_of_each_other_is_published_again() {
     let (a, b, plan) = (publisher("a", false), publisher("b", false), plan());
     let node = |name: &str| Edge::output(name.parse().unwrap(), 1);
     let window = |start_ms| published((0, start_ms), 10, Vec::new());
-    // The later window, for its events; the one that was read last, for the sum of its day.
-    for (has_read, order, again) in
-        [(false, [0, 1], &[5_000][..]), (false, [1, 0], &[0, 5_000]), (true, [0, 1], &[])]
-    {
+    // The events of either window may precede those of the other.
+    for (has_read, order) in [(false, [0, 1]), (false, [1, 0]), (true, [0, 1]), (true, [1, 0])] {
         let mut state = State::default();
         let briefs = vec![brief(&a, 0, 0, 60_000), brief(&b, 0, 5_000, 60_000)];
         state.read((seconds(1), false), &plan, briefs, None);
@@ -412,7 +438,10 @@ fn what_two_coordinators_published_without_knowing_of_each_other_is_published_ag
             OutputBatch { windows: vec![window(start_ms)], ..OutputBatch::new(cut, 60_000) }
         };
         let mut first = batch(&a, 0);
-        first.outputs.extend(has_read.then_some((node("n"), 1)));
+        if has_read {
+            first.outputs.push((node("n"), 1));
+            first.cut.include(b.edge(), 1);
+        }
         let batches = [(node("m"), first), (node("n"), batch(&b, 5_000))];
         for at in order {
             let (edge, batch) = batches[at].clone();
@@ -423,7 +452,7 @@ fn what_two_coordinators_published_without_knowing_of_each_other_is_published_ag
         assert_eq!(round.is_none(), has_read, "{order:?}");
         let Some(round) = round else { continue };
         let starts: Vec<_> = round.wanted.windows.iter().map(|window| window.key.1).collect();
-        assert_eq!(starts, again, "{order:?}");
+        assert_eq!(starts, [0, 5_000], "{order:?}");
         publish(&mut state, 1, &round);
         assert!(state.is_settled());
     }

@@ -35,8 +35,10 @@ impl StreamClients {
         }
         let mut owner =
             StreamOwner::new(job, 8, scenario.retention).reloading(scenario.schemas.clone());
-        // Despite a limit of bytes, such a stream keeps the events of a day.
-        owner.has_horizon = scenario.retention == Retention::Bytes || seed.is_multiple_of(3);
+        // Despite a limit of bytes, a stream without a horizon keeps the events of minutes.
+        let has_old_rules = scenario.upgrade.is_some() && scenario.views.is_none();
+        owner.has_horizon =
+            scenario.retention == Retention::Bytes || has_old_rules || seed.is_multiple_of(3);
         owner.progress = scenario.lasting.map(|load| Progress::new(load, scenario.retention));
         if let Some(progress) = &owner.progress {
             all.push((

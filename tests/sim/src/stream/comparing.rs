@@ -36,7 +36,9 @@ impl StreamOwner {
         if counts.received != received || counts.open != 0 || settled != received {
             return Err(format!("of {received} events there are {counts:?} in the end"));
         }
-        if counts.retired == 0 && counts != model.counts() {
+        // Without a horizon, a retirement frees ids, which this model does not know.
+        let is_exact = counts.retired == 0 && (self.has_horizon || end.retired.is_none());
+        if is_exact && counts != model.counts() {
             return Err(format!("expected {:?} in the end, got {counts:?}", model.counts()));
         }
         let sum = |window: &Counted| {
@@ -50,7 +52,7 @@ impl StreamOwner {
             missing -= sum(window);
             // What came too late is in no window, and yet contradicts what follows.
             let late = sum(expected) > sum(window);
-            if !late && counts.retired == 0 && window != expected {
+            if !late && is_exact && window != expected {
                 return Err(format!("window {start}: expected {expected:?}, got {window:?}"));
             }
         }
@@ -74,7 +76,9 @@ impl StreamOwner {
     fn count_once<'r>(&self, rows: impl Iterator<Item = &'r Value>) -> Result<(), String> {
         // Of retired windows the last rows may be among those that were gone before they were read.
         let retired = self.end.as_ref().and_then(|end| end.retired.as_ref());
-        let retired = retired.filter(|_| self.gone[0] > 0).map(|retired| retired.before_ms);
+        // Without a horizon, their ids are free.
+        let retired = retired.filter(|_| self.gone[0] > 0 || !self.has_horizon);
+        let retired = retired.map(|retired| retired.before_ms);
         let mut counted: BTreeMap<&str, i64> = BTreeMap::new();
         for row in rows {
             let start = row["window_start"].as_str().and_then(parse_time).unwrap_or_default();
@@ -83,7 +87,9 @@ impl StreamOwner {
             }
             for id in row["event_ids"].as_array().into_iter().flatten().filter_map(Value::as_str) {
                 let before = counted.insert(id, start);
-                if before.is_some_and(|before| start + 1_000 - before <= HORIZON_MS) {
+                if before
+                    .is_some_and(|before| !self.has_horizon || start + 1_000 - before <= HORIZON_MS)
+                {
                     return Err(format!("{id} counts in the window before {row}, too"));
                 }
             }
@@ -174,6 +180,9 @@ impl StreamOwner {
             return Ok(());
         }
         self.check_answers((self.retention == Retention::None).then_some(&BTreeSet::new()))?;
+        if !self.has_horizon && self.is_sure() {
+            self.compare_arrivals(end, last_rows.values().copied())?;
+        }
         if self.retention != Retention::None {
             return self.compare_kept(end, &model, &rows);
         }

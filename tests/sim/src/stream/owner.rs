@@ -18,6 +18,7 @@ use serde_json::Value;
 use super::asking::Asking;
 use super::lasting::Progress;
 use super::published::{Generation, Published};
+use super::views::Journal;
 use super::{plans, schemas};
 use crate::scenario::Retention;
 
@@ -75,8 +76,10 @@ pub(crate) struct StreamOwner {
     /// Whether the stream keeps its events for a few seconds only, and then alerts have nothing to compare
     /// with.
     pub(super) retention: Retention,
-    /// Whether a stream with columns has a horizon.
+    /// Whether the stream has a horizon.
     pub(super) has_horizon: bool,
+    /// Only of windows without a horizon. The analyst has that of views.
+    pub(super) journal: Journal,
     /// Batches of rows and of events that were gone before they were read.
     pub(super) gone: [u64; 2],
     /// The newest schema set, and when each later one is put in force.
@@ -106,6 +109,7 @@ impl StreamOwner {
         Self {
             retention,
             has_horizon: true,
+            journal: Journal::default(),
             gone: [0; 2],
             set: 0,
             reloads: Vec::new(),
@@ -403,6 +407,9 @@ impl StreamOwner {
 
     /// A node appends a record to its log. A sealed publisher may leave the status before anybody has looked.
     pub(crate) fn note(&mut self, record: &Bytes) {
+        if !self.has_horizon && !self.has_columns() {
+            self.journal.note(record);
+        }
         if EntryHead::decode(record)
             .is_ok_and(|head| (head.key.job, head.key.edge) == (self.job, Edge::JOB))
             && let Some(meta) = Entry::decode(record).ok().and_then(|entry| entry.delta(META_SLOT))

@@ -7,6 +7,7 @@ mod journal;
 mod model;
 mod queries;
 mod rows;
+mod windows;
 
 pub(crate) use analyst::Analyst;
 pub(crate) use journal::Journal;

@@ -54,7 +54,9 @@ impl Windows {
                 return self.waiting.clone();
             }
             for touch in unmet {
-                self.publish_again(index, touch.other, &touch.batches);
+                if !keys.contains(&touch.other) {
+                    self.publish_again(index, touch.other, &touch.batches);
+                }
                 self.waiting.insert(touch.window);
             }
         }

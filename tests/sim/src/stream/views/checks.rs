@@ -81,7 +81,7 @@ fn new_follower(view: &Followed, answer: &Answer) -> Result<(), String> {
         .rows
         .keys()
         .filter_map(|group| Some((group.clone(), winners.get(group)?.values.clone()?)));
-    // Queries of an ended stream give the values of marked rows.
+    // Pages have the values of marked rows.
     let got =
         got.map(|(group, values)| match answer.rows.get(&group).filter(|_| values == MARKED) {
             Some(values) => (group, values.clone()),
@@ -154,7 +154,7 @@ impl Checker<'_> {
         if failed.len() as u64 != status.failed {
             return Err(format!("it fails for {} events", failed.len()));
         }
-        for event in failed.iter().filter(|_| !snapshot.ended) {
+        for event in failed {
             let key = key_of(event.content);
             let hash = FirstKey::Bytes.hash_of(&[&[1, key.len() as u8], key.as_bytes()].concat());
             let fails_its_rows = |FailedEvents { times, keys, .. }: &FailedEvents| {

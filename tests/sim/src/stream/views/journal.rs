@@ -36,13 +36,16 @@ impl Journal {
         }
     }
 
+    /// The cut of an entry of outputs.
+    pub(super) fn cut_of(&self, place: (Edge, u64)) -> Option<&Cut> {
+        self.outputs.get(&place).map(|entry| &entry.batch.cut)
+    }
+
     /// The cut of the entry that has a row. For a row of a baseline, that is its checkpoint. A marked row does not say
     /// which of two checkpoints with one ballot that is.
     pub(super) fn cuts_of(&self, row: &Row) -> Vec<&Cut> {
         if row.edge != Baseline::EDGE {
-            return Vec::from_iter(
-                self.outputs.get(&(row.edge, row.batch)).map(|entry| &entry.batch.cut),
-            );
+            return Vec::from_iter(self.cut_of((row.edge, row.batch)));
         }
         let has_row =
             |checkpoint: &Checkpoint| Baseline::batches(checkpoint.before_ms).contains(&row.batch);

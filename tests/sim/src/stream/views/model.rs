@@ -15,7 +15,7 @@ use crate::stream::published::Generation;
 /// A valid event. The order puts the events of an id together, the earliest one first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Event {
-    id: u64,
+    pub(super) id: u64,
     pub(super) at_ms: i64,
     pub(super) place: Place,
     pub(super) content: u64,
