@@ -149,7 +149,7 @@ impl Facts {
 
     /// Whether the roster is whole, and each of its members has greeted this node.
     pub(crate) fn has_heard_all(&self) -> bool {
-        self.roster.size() >= self.expected_members()
+        self.never_seen() == 0
             && self.roster.known().all(|node| self.agreement.terms(node).is_some())
     }
 

@@ -41,8 +41,8 @@ pub(crate) struct How {
 }
 
 /// Takes events, and answers once they are durable. The body is NDJSON, JSON objects, an array of them, or
-/// CloudEvents 1.0 in structured, batch or binary mode. A repetition is harmless: events with one id count once if
-/// their times are within the plan's `horizon`. With a header `Idempotency-Key`, events without an id get one that
+/// CloudEvents 1.0 in structured, batch or binary mode. A repetition is harmless: events with one id count once, within
+/// the stream's `horizon` if it has one. With a header `Idempotency-Key`, events without an id get one that
 /// is the same for all requests of a client with this key and these events.
 #[utoipa::path(post, path = "/api/v1/streams/{name}/events", tag = "streams",
     params(

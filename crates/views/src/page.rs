@@ -61,7 +61,8 @@ mod stored_views {
     }
 }
 
-/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, its conflicts and its epochs.
+/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, its conflicts, its epochs and
+/// its failed events.
 type Sharded = BTreeMap<ViewId, (Sharding, Vec<Run>)>;
 
 /// A view as of one cut.
@@ -125,7 +126,8 @@ impl Pinned {
         let sharded =
             sharded.map(|(id, view)| (*id, (view.sharding, run_format::left_out(&view.runs))));
         let tail: (_, Sharded) = (self.snapshot.unknown.clone(), sharded.collect());
-        let last = (self.snapshot.conflicts.all.clone(), self.snapshot.epochs.clone());
+        let Snapshot { conflicts, epochs, failed, .. } = &self.snapshot;
+        let last = (conflicts.all.clone(), epochs.clone(), failed.clone());
         if tail.1.is_empty() && last == Default::default() {
             Compressed::with_tail(self, &tail.0)
         } else {
@@ -150,7 +152,7 @@ impl Pinned {
             view.runs.extend(runs);
         }
         pinned.snapshot.unknown = unknown;
-        (pinned.snapshot.conflicts.all, pinned.snapshot.epochs) = last;
+        (pinned.snapshot.conflicts.all, pinned.snapshot.epochs, pinned.snapshot.failed) = last;
         Ok(pinned)
     }
 }

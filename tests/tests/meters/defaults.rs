@@ -15,6 +15,7 @@ tests::share_cluster!(
         a_long_id_and_a_clock_that_is_minutes_ahead_count,
         a_post_is_too_late_by_a_retention_that_was_added,
         sql_reads_each_open_dead_letter_once,
+        a_plan_with_columns_needs_its_numbers,
         only_the_rows_that_lack_an_event_fail,
         a_follower_gets_an_error_in_place_of_a_short_sum,
         a_join_at_the_reading_has_new_customers_and_is_a_look_up
@@ -50,6 +51,28 @@ fn a_stream_needs_a_key_and_its_numbers(cluster: Cluster) {
     assert_eq!(meter.rows("SHOW CREATE STREAM usage")[0][0], shown);
     let misfit = "CREATE STREAM bad (id text PRIMARY KEY, time timestamp DEFAULT now(), n bigint DEFAULT 0.5)";
     meter.sql(misfit).run().exits(2, &["can't have the default 0.5"]);
+}
+
+fn a_plan_with_columns_needs_its_numbers(cluster: Cluster) {
+    let meter = Meter::on(cluster, &["SELECT 1"]);
+    let plan = r#"
+        name = "usage"
+        stream = { id = "id", time = "time" }
+        columns = [
+            { name = "id", type = "text" },
+            { name = "time", type = "timestamp" },
+            { name = "n", type = "int" },
+            { name = "cached", type = "int", required = false },
+        ]"#;
+    meter.events(&["start", &meter.write("usage.toml", plan)]);
+    let answer = meter.try_post(&[event("a", 1, "acme", Value::Null), event("b", 1, "acme", 5)]);
+    assert_eq!((answer.status, &answer.receipt()["dead"][0]["path"]), (422, &json!("/n")));
+    meter.csv("ALTER STREAM usage ADD COLUMN tip bigint");
+    meter.post(&[event("c", 1, "acme", 2)]);
+    assert_eq!(
+        meter.rows("SELECT sum(n), sum(cached), sum(tip) FROM usage"),
+        json!([[7, null, null]])
+    );
 }
 
 fn a_long_id_and_a_clock_that_is_minutes_ahead_count(cluster: Cluster) {
@@ -127,6 +150,19 @@ fn only_the_rows_that_lack_an_event_fail(cluster: Cluster) {
     meter.csv("DELETE FROM usage WHERE id = 'd'");
     meter.post(&[event("e", 1, "acme", 0)]);
     meter.sql("FROM shares").run().exits(2, &["would lack events"]);
+}
+
+#[test]
+fn rows_that_lack_an_event_also_fail_after_the_end_of_their_stream() {
+    let meter = Meter::up(3, &[USAGE, SHARES]);
+    meter.post(&[event("a", 1, "acme", 0), event("b", 1, "acme", 5), event("c", 1, "zeta", 4)]);
+    meter.events(&["stop", "--wait"]);
+    meter.sql("FROM shares").run().exits(2, &["would lack events", "The stream has ended"]);
+    assert_eq!(meter.csv("SELECT share FROM shares WHERE who = 'zeta'"), ["25"]);
+    meter.csv("ALTER MATERIALIZED VIEW shares ACKNOWLEDGE WARNINGS");
+    assert_eq!(meter.csv("SELECT sum(share) FROM shares"), ["45"]);
+    meter.cluster.cortado(&["local", "restart"]).run().ok();
+    assert_eq!(meter.csv("SELECT sum(share) FROM shares"), ["45"]);
 }
 
 fn a_follower_gets_an_error_in_place_of_a_short_sum(cluster: Cluster) {

@@ -11,7 +11,7 @@ use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
-use cortado_protocol::view::{VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::view::{Acknowledgement, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_protocol::{JobId, SlotSet};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Hosts, Manifest, Pinned};
@@ -66,6 +66,10 @@ impl Streams {
                 views.get(view).ok_or_else(no_view)?;
                 let events = self.running(log, job)?.unmatched(log.stream(), view)?;
                 now(response(ViewResponse::Unmatched(events)))
+            }
+            // The rows of an ended stream's views fail, too, and nothing else can end that.
+            ViewRequest::Acknowledge(gaps @ Acknowledgement::Failures(..)) if log.is_done() => {
+                Answer::Record(JobEntry::Acknowledged(gaps).into())
             }
             ViewRequest::Acknowledge(gaps) => {
                 let entry = self.running(log, job)?.acknowledge(log.stream(), gaps)?;

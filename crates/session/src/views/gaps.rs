@@ -30,7 +30,10 @@ pub(crate) fn check_whole(
         i64::MIN => (format!("before {end}"), "They are retired"),
         _ => (
             format!("between {} and {end}", time_text(start)),
-            "UPDATE or DELETE these events, or replace the view by one with a guard",
+            match snapshot.ended {
+                true => "The stream has ended, and a query can still read its events",
+                false => "UPDATE or DELETE these events, or replace the view by one with a guard",
+            },
         ),
     };
     let message = format!(

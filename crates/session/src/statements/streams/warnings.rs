@@ -11,7 +11,7 @@ use cortado_sdk::Error;
 use crate::names::undefined;
 use crate::shared::Reach;
 use crate::sources::lacks_of_view;
-use crate::statements::views::successors::{ChangedView, changed_view};
+use crate::statements::views::successors::{ChangedView, own_view};
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::{copies, late, requests as views, snapshots};
 use crate::{Answer, Kind, Run, streams};
@@ -28,7 +28,7 @@ pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<
 
 /// Ends the warnings of what a view alone lacks.
 pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
-    let Some(ChangedView { named, open }) = changed_view(run, name).await? else {
+    let Some(ChangedView { named, open }) = own_view(run, name).await? else {
         return undefined(run.txn, Kind::View, name).await;
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
@@ -52,8 +52,11 @@ async fn acknowledge(
 ) -> Result<Arc<Snapshot>, Error> {
     let port = Arc::clone(&run.txn.remote()?.port);
     run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
-    stream.check_running()?;
-    let unmatched = match view {
+    // Of an ended stream, only the failed events of a view can be acknowledged.
+    if view.is_none() {
+        stream.check_running()?;
+    }
+    let unmatched = match view.filter(|_| stream.is_running()) {
         Some(view) => copies::to_acknowledge(run.txn, view).await?,
         None => Vec::new(),
     };
@@ -61,7 +64,10 @@ async fn acknowledge(
     let look =
         || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);
     // The gaps come first, so that the caller is told of all that is acknowledged.
-    let (late, mut of_views) = streams::gaps(&*port, stream.job()).await?;
+    let (late, mut of_views) = match stream.is_running() {
+        true => streams::gaps(&*port, stream.job()).await?,
+        false => Default::default(),
+    };
     let before = look().await?.ok_or_else(Error::stale)?;
     let gaps = match view {
         None => (late.all.events() > 0).then_some(Acknowledgement::Late(late.all)),

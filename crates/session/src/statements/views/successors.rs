@@ -34,6 +34,13 @@ pub(crate) async fn changed_view(
     run: &mut Run<'_>,
     name: &str,
 ) -> Result<Option<ChangedView>, Error> {
+    let view = own_view(run, name).await?;
+    view.iter().try_for_each(|view| view.named.stream.check_running())?;
+    Ok(view)
+}
+
+/// The same, also if its stream has ended.
+pub(crate) async fn own_view(run: &mut Run<'_>, name: &str) -> Result<Option<ChangedView>, Error> {
     if run.txn.kind_of(name).await? != Some(Kind::View) {
         return Ok(None);
     }
@@ -42,7 +49,6 @@ pub(crate) async fn changed_view(
     run.cx.check_outside_of_transactions()?;
     run.txn.check_alone()?;
     run.txn.check_definer(named.target(), false).await?;
-    named.stream.check_running()?;
     run.txn.shared().views.forget(port.caller(), name);
     let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
     Ok(Some(ChangedView { named, open }))
