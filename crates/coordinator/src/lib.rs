@@ -535,8 +535,10 @@ impl Stream {
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
         // A batch with an attachment is one entry, in which readers find the mark.
-        batch.attachment =
-            self.snapshot(log, &ALL_TIMES, |_| true).map(|views| Attachment::End(views.pack()));
+        batch.attachment = self.snapshot(log, &ALL_TIMES, |_| true).map(|mut end| {
+            end.unmatched = self.all_unmatched(log);
+            Attachment::End(end.pack())
+        });
         self.attach_late_times(&mut batch);
         batch
     }

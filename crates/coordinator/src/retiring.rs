@@ -109,7 +109,7 @@ impl Stream {
                 due.zip(self.plan.least_kept_ms()).map(|(end, kept)| end.saturating_add(kept));
             Retiring { before_ms, retired_ms, due_ms, generation, ..Retiring::default() }
         });
-        if ballot.is_none() && !self.waits_for_clocks(facts, log.stream()) {
+        if ballot.is_none() && !self.waits_to_retire(facts, log.stream()) {
             self.retired_at = facts.now;
         }
     }
@@ -137,6 +137,7 @@ impl Stream {
         // A retirement would make the compaction void, so both share a checkpoint.
         if log.stopping
             || lacks_catalog(facts, log)
+            || self.would_hold_rows_up(facts)
             || self.state.manifest().is_some_and(Manifest::is_filling)
             || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
             || self.baseline_readers.hold(facts.now, self.state.gone_before())
@@ -159,10 +160,16 @@ impl Stream {
             || !self.holding_views(facts, log, before_ms).is_empty()
     }
 
-    /// Whether windows are old by this node's clock, and stay because the clocks of no majority are known to agree.
-    pub(super) fn waits_for_clocks(&self, facts: &Facts, log: &StreamLog) -> bool {
+    /// Whether a retirement could not end now, although no rows are published until it has.
+    fn would_hold_rows_up(&self, facts: &Facts) -> bool {
+        (self.plan.has_columns() || !self.plan.has_horizon()) && facts.misses_too_many()
+    }
+
+    /// Whether windows are old by this node's clock, and stay because the clocks of no majority are known to agree, or
+    /// because too many members are away.
+    pub(super) fn waits_to_retire(&self, facts: &Facts, log: &StreamLog) -> bool {
         let own = (facts.now, facts.wall_ms.cast_signed());
-        facts.passed_ms().is_none()
+        (facts.passed_ms().is_none() || self.would_hold_rows_up(facts))
             && self.state.retires_before(log, &self.plan, own) > self.state.retired_ms()
     }
 

@@ -135,8 +135,8 @@ impl StreamCoordinator for Streams {
                 self.on_work_failed(facts, out, (job, attempt), why)
             }
             Event::Baseline(follower, baseline) => self.on_baseline(facts, out, follower, baseline),
-            Event::EndedViews { origin, job, end, is_list } => {
-                self.on_ended_views(facts, out, (origin, job), end, is_list)
+            Event::EndedViews { origin, job, end, request } => {
+                self.on_ended_views(facts, out, (origin, job), end, &request)
             }
             Event::DeliveryRows { job, delivery, output } => {
                 self.on_delivery_rows(facts, out, (job, delivery), output)

@@ -273,7 +273,12 @@ impl Stream {
             let cut = self.state.cut();
             let events = self.events_snapshot(log, &cut, times, from_ms);
             let snapshot = Snapshot { counted: self.state.index.valid_in(&events.times), ..events };
-            return Some(Pinned { snapshot, cut, views: BTreeMap::new() });
+            return Some(Pinned {
+                snapshot,
+                cut,
+                views: BTreeMap::new(),
+                unmatched: BTreeMap::new(),
+            });
         }
         let manifest @ Manifest { cut, trees, panes, .. } = manifest?;
         let from_ms = manifest
@@ -296,6 +301,6 @@ impl Stream {
         };
         let views = trees.keys().copied().filter(|view| is_wanted(*view));
         let views = views.filter_map(|view| Some((view, manifest.readable(view)?))).collect();
-        Some(Pinned { snapshot, cut: cut.clone(), views })
+        Some(Pinned { snapshot, cut: cut.clone(), views, unmatched: BTreeMap::new() })
     }
 }

@@ -92,7 +92,7 @@ fn stall(
             format!("{name} sends events, and none is later than those before: check its clock");
         return Some(Stall { cause: StallCause::Watermark, for_ms: source.still_ms, why });
     }
-    let is_due = stream.retiring.is_some() || stream.waits_for_clocks(facts, log);
+    let is_due = stream.retiring.is_some() || stream.waits_to_retire(facts, log);
     let is_overdue = is_due && facts.now >= stream.retired_at + RETIRED_WITHIN;
     let why = waits_for.unwrap_or("waits for outputs that other members hold");
     stall(StallCause::Retirement, stream.retired_at, why).filter(|_| is_overdue)
@@ -259,14 +259,13 @@ fn waits_for(
     }
     let retiring = stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts));
     let open = retiring.map(|retiring| retiring.asked.open(facts)).unwrap_or_default();
-    let lacks_clocks = stream.waits_for_clocks(facts, log.stream());
-    if let Some(nodes) = names(facts.unreached().filter(|node| lacks_clocks || open.contains(node)))
-    {
+    let waits = stream.waits_to_retire(facts, log.stream());
+    if let Some(nodes) = names(facts.unreached().filter(|node| waits || open.contains(node))) {
         return Some(format!(
             "keeps what is older than its time of retention until {nodes} agree: start them, or cortado forget"
         ));
     }
-    if lacks_clocks {
+    if waits && facts.passed_ms().is_none() {
         return Some("keeps what is older than its time of retention until the clocks of most nodes agree: set them right".to_owned());
     }
     let for_slots =

@@ -19,7 +19,7 @@ use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
 use cortado_protocol::stream::{
     Cursor, Publisher, Row, Seal, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
-use cortado_protocol::{META_SLOT, frame};
+use cortado_protocol::{META_SLOT, Rules, frame};
 use cortado_stream::{Cut, OutputRow, PublishedWindow, WindowCount};
 
 use super::*;
@@ -45,6 +45,10 @@ impl Bench {
 
     /// The same of another plan, and of other batches without events; `more` follows in the job's log.
     fn of(plan: &str, more: Vec<JobEntry>, briefs: Vec<Brief>) -> Self {
+        Self::under(Rules::V1, plan, more, briefs)
+    }
+
+    fn under(rules: Rules, plan: &str, more: Vec<JobEntry>, briefs: Vec<Brief>) -> Self {
         let mut facts = facts_of(&["a", "b", "c"]);
         // No member answers a comparison here; the simulator tests those.
         facts.config.planted = Some(cortado_core::PlantedBug::TrustOwnCopy);
@@ -58,7 +62,7 @@ impl Bench {
         for Brief { edge, number, .. } in &briefs {
             restore(&mut facts, EntryKey { job, edge: *edge, number: *number });
         }
-        let log = [JobEntry::Spec(spec), JobEntry::Publisher(publisher)];
+        let log = [JobEntry::SpecUnder(rules, spec), JobEntry::Publisher(publisher)];
         let log = log.into_iter().chain(more);
         log.for_each(|entry| facts.jobs.apply(job, Duration::ZERO, 0, entry));
         let (out, streams) = (outbox(), Streams::default());
@@ -194,6 +198,22 @@ fn a_watermark_from_the_future_retires_only_what_is_old_by_the_clocks_of_a_major
     };
     assert_eq!(asked(NOW_MS), Some((996_000, Some(1_000_000))));
     assert_eq!(asked(500 * NOW_MS), None);
+}
+
+#[test]
+fn no_retirement_begins_that_would_hold_all_rows_up_while_too_many_members_are_away() {
+    let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\nretention = '4s'\n\
+                [[windows]]\noutput = 'w'\nevery = '1s'\ngroup_by = ['g']\n";
+    for (expected_nodes, begins) in [(3, true), (5, false)] {
+        let mut bench = Bench::under(Rules::V4, plan, Vec::new(), vec![brief(0, 20_000)]);
+        enrol(&mut bench.facts);
+        bench.facts.config.expected_nodes = expected_nodes;
+        bench.streams.all.values_mut().for_each(|stream| stream.retiring = None);
+        let _ = bench.drive();
+        let (facts, stream) = (&bench.facts, &bench.streams.all[&bench.job]);
+        assert_eq!(stream.row_ballot(facts, bench.job).is_none(), begins);
+        assert_eq!(stream.waits_to_retire(facts, facts.jobs[bench.job].stream()), !begins);
+    }
 }
 
 #[test]

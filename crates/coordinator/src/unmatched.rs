@@ -3,6 +3,8 @@
 //! Once that table has changed, it may have their partners. Only a `REFRESH` can count them then, so they are not retired
 //! until there is one, or an acknowledgement.
 
+use std::collections::BTreeMap;
+
 use cortado_core::coordinator::{Facts, StoredView, StreamLog};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::view::{FailedEvents, ViewId};
@@ -24,13 +26,19 @@ impl Stream {
         }
     }
 
+    /// Those of all views that have any.
+    pub(super) fn all_unmatched(&self, log: &StreamLog) -> BTreeMap<ViewId, Vec<FailedEvents>> {
+        let all = log
+            .views
+            .current()
+            .map(|view| (view.id, Vec::from_iter(self.known_unmatched(log, view.id))));
+        all.filter(|(_, events)| !events.is_empty()).collect()
+    }
+
     fn known_unmatched(&self, log: &StreamLog, view: ViewId) -> impl Iterator<Item = FailedEvents> {
         let tree = self.state.manifest().and_then(|manifest| manifest.trees.get(&view));
         let all = tree.into_iter().flat_map(|tree| tree.unmatched_events(self.plan.pane_ms()));
-        all.map(move |events| FailedEvents {
-            is_acknowledged: log.views.has_accepted(view, &events),
-            ..events
-        })
+        all.map(move |events| marked(log, view, events))
     }
 
     /// The names of the views that keep the events before a time from being retired.
@@ -48,6 +56,11 @@ impl Stream {
         };
         log.views.current().filter(|view| holds(view)).map(|view| view.spec.name.clone()).collect()
     }
+}
+
+/// Says of some events whether they are acknowledged.
+pub(super) fn marked(log: &StreamLog, view: ViewId, events: FailedEvents) -> FailedEvents {
+    FailedEvents { is_acknowledged: log.views.has_accepted(view, &events), ..events }
 }
 
 /// Whether a view joins a table that has changed since it was copied, or this node can't tell yet.

@@ -228,8 +228,7 @@ impl Sources {
             let Some(range) = ranges.keys(key).filter(|_| !key.starts_with(KEYS_OF)) else {
                 continue;
             };
-            let unmatched =
-                if snapshot.ended { None } else { copies::unmatched(txn, open).await? };
+            let unmatched = copies::unmatched(txn, open).await?;
             let name = self.name_of(key);
             let whole = gaps::check_whole(name, open, snapshot, range);
             whole.and(gaps::check_matched(name, &open.view, unmatched, range)).map_err(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cortado_engine::view::{Having, StateColumns, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
-use cortado_protocol::view::{KeyRange, Snapshot, ViewId};
+use cortado_protocol::view::{FailedEvents, KeyRange, Snapshot, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,9 @@ pub struct Pinned {
     /// The views.
     #[serde(with = "stored_views")]
     pub views: BTreeMap<ViewId, Readable>,
+    /// At the end of a stream: the events without a partner, of the views that have any.
+    #[serde(skip)]
+    pub unmatched: BTreeMap<ViewId, Vec<FailedEvents>>,
 }
 
 /// How protocols 23 and 24 store the views of a snapshot.
@@ -61,8 +64,8 @@ mod stored_views {
     }
 }
 
-/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, its conflicts, its epochs and
-/// its failed events.
+/// The runs of the views that have shards. A stored snapshot is followed by its unknown columns, these, its conflicts, its epochs,
+/// its failed events and those without a partner.
 type Sharded = BTreeMap<ViewId, (Sharding, Vec<Run>)>;
 
 /// A view as of one cut.
@@ -127,7 +130,7 @@ impl Pinned {
             sharded.map(|(id, view)| (*id, (view.sharding, run_format::left_out(&view.runs))));
         let tail: (_, Sharded) = (self.snapshot.unknown.clone(), sharded.collect());
         let Snapshot { conflicts, epochs, failed, .. } = &self.snapshot;
-        let last = (conflicts.all.clone(), epochs.clone(), failed.clone());
+        let last = (conflicts.all.clone(), epochs.clone(), failed.clone(), self.unmatched.clone());
         if tail.1.is_empty() && last == Default::default() {
             Compressed::with_tail(self, &tail.0)
         } else {
@@ -152,7 +155,8 @@ impl Pinned {
             view.runs.extend(runs);
         }
         pinned.snapshot.unknown = unknown;
-        (pinned.snapshot.conflicts.all, pinned.snapshot.epochs, pinned.snapshot.failed) = last;
+        let Snapshot { conflicts, epochs, failed, .. } = &mut pinned.snapshot;
+        (conflicts.all, *epochs, *failed, pinned.unmatched) = last;
         Ok(pinned)
     }
 }

@@ -66,6 +66,11 @@ fn an_acknowledgement_accepts_only_the_events_that_have_come_and_lets_them_retir
     meter.post(&[prompt(3, "03-20T10:00", "zeta", 1)]);
     meter.await_retirement(1);
     meter.sql(ALL).run().exits(2, &["no partner", "2024-03-20"]);
+
+    meter.events(&["stop", "--wait"]);
+    meter.sql(ALL).run().exits(2, &["no partner", "2024-03-20"]);
+    meter.csv("ALTER MATERIALIZED VIEW spent ACKNOWLEDGE WARNINGS");
+    assert_eq!(meter.csv(ALL), ["birch,", "zeta,"]);
 }
 
 #[test]

@@ -110,6 +110,19 @@ fn without_a_horizon_the_first_event_counts_for_as_long_as_it_is_kept() {
 }
 
 #[test]
+fn without_a_horizon_all_kinds_of_windows_retire_together() {
+    // The steps of this retention have 15 hours, and one ends on November 5 at 12:00.
+    let meter = start(Cluster::up(1), &PLAN.replace("horizon = \"2d\"", "retention = '5d'"));
+    meter.post(&[prompt(1, "11-01T10:00", "acme", 1), prompt(2, "11-10T23:00", "acme", 1)]);
+    meter.await_retirement(1);
+    let status = meter.events(&["status", "--json"]).json();
+    assert_eq!(status["retired_before"], "2024-11-05T00:00:00Z");
+    assert_eq!(meter.try_post(&[prompt(3, "11-04T23:00", "acme", 1)]).status, 422);
+    meter.post(&[prompt(3, "11-10T10:00", "acme", 1), prompt(4, "11-05T01:00", "acme", 1)]);
+    assert_eq!(meter.csv("SELECT id FROM usage ORDER BY id"), ["2", "3", "4"]);
+}
+
+#[test]
 fn dead_letters_are_erased_and_sql_changes_nothing() {
     let meter = start(Cluster::up(1), PLAN);
     meter.post(&[

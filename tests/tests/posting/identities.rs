@@ -41,8 +41,9 @@ fn ids_may_be_compound_nested_or_integers(cluster: Cluster) {
     stream.accepts(&[], ndjson(["u0", "u1"].map(event_with)));
     stream.ends_with(&json!({ "a.example": 2 }));
 
-    // An id counts once within the horizon, which is 10 minutes unless the plan names another one.
-    for (name, horizon, counted) in [("near", "", 2), ("far", "horizon = '1h'", 1)] {
+    // An id counts once, within the horizon if the plan names one.
+    let horizons = [("near", "horizon = '10m'", 2), ("far", "horizon = '1h'", 1), ("none", "", 1)];
+    for (name, horizon, counted) in horizons {
         let stream = bench.start(name, &format!("{PLAIN}\n{horizon}"));
         stream.accepts(&[], event("pay-1", "acme"));
         stream.accepts(&[], event("pay-1", "acme").replace("10:00:00", "10:15:00"));

@@ -24,7 +24,7 @@ use crate::errors::{is_to_end, just_begun};
 use crate::hosts::HostBook;
 use crate::pages::Read;
 use crate::stream::Stream;
-use crate::{Streams, reading, snapshots};
+use crate::{Streams, reading, snapshots, unmatched};
 
 fn response(response: ViewResponse) -> ClientResponse {
     ClientResponse::Stream(StreamResponse::View(response))
@@ -61,11 +61,6 @@ impl Streams {
             ViewRequest::Gaps => {
                 let (late, views) = self.running(log, job)?.gaps(log.stream())?;
                 now(response(ViewResponse::Gaps { late, views }))
-            }
-            ViewRequest::Unmatched(view) => {
-                views.get(view).ok_or_else(no_view)?;
-                let events = self.running(log, job)?.unmatched(log.stream(), view)?;
-                now(response(ViewResponse::Unmatched(events)))
             }
             // The rows of an ended stream's views fail, too, and nothing else can end that.
             ViewRequest::Acknowledge(gaps @ Acknowledgement::Failures(..)) if log.is_done() => {
@@ -106,11 +101,16 @@ impl Streams {
             ViewRequest::List
             | ViewRequest::Snapshot { .. }
             | ViewRequest::SnapshotForKeys { .. }
+            | ViewRequest::Unmatched(_)
                 if log.is_done() =>
             {
-                let is_list = request == ViewRequest::List;
-                let purpose = Purpose::EndedViews { origin, job, is_list };
+                let purpose = Purpose::EndedViews { origin, job, request: Box::new(request) };
                 run(out, job, ViewTask::End(reading::last_outputs(facts, job)), purpose)
+            }
+            ViewRequest::Unmatched(view) => {
+                views.get(view).ok_or_else(no_view)?;
+                let events = self.running(log, job)?.unmatched(log.stream(), view)?;
+                now(response(ViewResponse::Unmatched(events)))
             }
             ViewRequest::List => {
                 let (manifest, new) =
@@ -260,23 +260,33 @@ impl Streams {
         }
     }
 
-    /// The views of a stream that has ended were read, if its end has them. The client wants their list, or a snapshot.
+    /// The views of a stream that has ended were read, if its end has them. The client wants their list, a snapshot, or
+    /// the events without a partner.
     pub(crate) fn on_ended_views(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
         end: Option<Box<Pinned>>,
-        is_list: bool,
+        request: &ViewRequest,
     ) {
-        let answer = match end {
-            None if is_list => ClientResponse::Error(no_columns()),
-            None => {
+        let answer = match (end, request) {
+            (None, ViewRequest::List) => ClientResponse::Error(no_columns()),
+            (None, _) => {
                 let why = "the stream has no columns, and has ended under an earlier release: `cortado events audit` reads its events";
                 ClientResponse::error(ErrorKind::BadInput, why)
             }
-            Some(end) if is_list => response(ViewResponse::Views(end.snapshot.views)),
-            Some(mut end) => {
+            (Some(end), ViewRequest::List) => response(ViewResponse::Views(end.snapshot.views)),
+            (Some(mut end), ViewRequest::Unmatched(view)) => facts.jobs.get(job).map_or_else(
+                || ClientResponse::Error(no_view()),
+                |log| {
+                    let events = end.unmatched.remove(view).into_iter().flatten();
+                    let events =
+                        events.map(|events| unmatched::marked(log.stream(), *view, events));
+                    response(ViewResponse::Unmatched(events.collect()))
+                },
+            ),
+            (Some(mut end), _) => {
                 end.snapshot.ended = true;
 
                 let hosts = self.hosts_of(facts, job);

@@ -116,10 +116,13 @@ impl State {
         let lacks_ballots = !plan.has_columns() && self.retired_ms().is_some_and(is_at_end);
         let retention_ms = plan.retention_ms().filter(|_| lacks_ballots);
         let aged = retention_ms.map(|ms| plan.last_end_by(at.saturating_sub(ms)));
+        // Without a horizon, an event that is too late for one kind of windows would still take its id in a longer one.
+        let aligned = |at| if plan.has_horizon() { at } else { plan.first_kept_after(at) };
         // A publisher that promises nothing has the least watermark.
         plan.retires_before(at)
-            .max(aged)
             .max(self.retires_for_size(plan, at))
+            .map(aligned)
+            .max(aged)
             .filter(|at| *at >= Floors::NOTHING_RETIRED.end)
     }
 

@@ -8,6 +8,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{Borrowing, EdgeCoverage, NotStored, StreamNeeds};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{Holding, StreamRequest};
+use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, Slot};
 use cortado_views::{Baseline, Pinned};
 
@@ -141,7 +142,7 @@ pub enum Event<'e> {
     /// The checkpoint was read for a new follower of a view.
     Baseline(Follower, Option<Box<Baseline>>),
     /// The end of a stream was read for a client that wants the list of its views, or else a snapshot.
-    EndedViews { origin: Origin, job: JobId, end: Option<Box<Pinned>>, is_list: bool },
+    EndedViews { origin: Origin, job: JobId, end: Option<Box<Pinned>>, request: Box<ViewRequest> },
     /// Rows were read for the delivery with this number.
     DeliveryRows { job: JobId, delivery: u64, output: TaskOutput },
     /// A row was read that a client wants to have delivered again.

@@ -560,7 +560,7 @@ impl JobLog {
         matches!(self.manifest, Some(Manifest::Done { .. }))
     }
 
-    /// Whether it has the entry with the manifest, after which no other entry matters.
+    /// Whether it has the entry with the manifest, after which only the acknowledgements of a stream can come.
     pub(crate) fn has_manifest(&self) -> bool {
         self.manifest.is_some() && !self.is_provisional
     }

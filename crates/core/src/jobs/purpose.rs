@@ -9,7 +9,7 @@ use cortado_protocol::job::BatchHeader;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stage::PieceAt;
 use cortado_protocol::stream::Cursor;
-use cortado_protocol::view::ViewId;
+use cortado_protocol::view::{ViewId, ViewRequest};
 use cortado_protocol::{EntryKey, JobId, NodeId, Slot};
 
 use crate::jobs::task::PlanKey;
@@ -119,7 +119,7 @@ pub enum Purpose {
     /// A client wants rows that a stream has published.
     Rows(Origin),
     /// A client wants the list of the views of a stream that has ended, or else a snapshot.
-    EndedViews { origin: Origin, job: JobId, is_list: bool },
+    EndedViews { origin: Origin, job: JobId, request: Box<ViewRequest> },
     /// A new follower of a view needs the newest checkpoint.
     Baseline(Box<Follower>),
     /// Rows of a stream for the webhook with this number.

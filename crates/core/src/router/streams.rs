@@ -3,6 +3,7 @@
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{JobId, SlotSet};
 
 use super::Core;
@@ -60,12 +61,12 @@ impl Core {
     pub(super) fn on_ended_views(
         &mut self,
         (origin, job): (Origin, JobId),
-        is_list: bool,
+        request: Box<ViewRequest>,
         output: TaskOutput,
     ) {
         match output {
             TaskOutput::Stream(StreamOutput::End(end)) => {
-                self.tell_streams(Event::EndedViews { origin, job, end, is_list })
+                self.tell_streams(Event::EndedViews { origin, job, end, request })
             }
             failed => answers::on_rows(&mut self.out, origin, failed),
         }

@@ -218,8 +218,8 @@ impl Core {
             }
             Purpose::Rows(origin) => answers::on_rows(&mut self.out, origin, output),
             Purpose::Baseline(follower) => self.on_baseline(*follower, output),
-            Purpose::EndedViews { origin, job, is_list } => {
-                self.on_ended_views((origin, job), is_list, output)
+            Purpose::EndedViews { origin, job, request } => {
+                self.on_ended_views((origin, job), request, output)
             }
             Purpose::Deliver(job, delivery) => {
                 self.tell_streams(Event::DeliveryRows { job, delivery, output });

@@ -19,7 +19,7 @@ pub(crate) struct Unmatched {
     pub(crate) events: Vec<FailedEvents>,
 }
 
-/// Those of a view of a running stream; `None` while its copies have the rows of their tables.
+/// Those of a view; `None` while its copies have the rows of their tables.
 pub(crate) async fn unmatched(
     txn: &mut Transaction,
     open: &OpenView,

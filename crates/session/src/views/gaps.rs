@@ -57,7 +57,7 @@ pub(crate) fn check_matched(
     let (start, end) = (time_text(first.times.start), time_text(first.times.end));
     let message = format!(
         "rows of the view '{name}' would lack events between {start} and {end}: they have no partner in its copies, and \
-         the table '{table}' has changed since. REFRESH MATERIALIZED VIEW {name} takes its present rows. \
+         the table '{table}' has changed since. REFRESH MATERIALIZED VIEW {name} takes its present rows, unless the stream has ended. \
          ALTER MATERIALIZED VIEW {name} ACKNOWLEDGE WARNINGS accepts the rows as they are"
     );
     Err(Error::coded(SqlState::INVALID_ARGUMENT, message))

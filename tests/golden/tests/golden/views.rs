@@ -71,7 +71,10 @@ fn what_a_coordinator_stores_of_views_has_its_released_bytes() {
     let mut golden = Golden::new(Format::Payloads, "views");
     golden.value("Manifest", &manifest());
     let views = manifest().trees.iter().map(|(id, tree)| (*id, tree.readable())).collect();
-    golden.value("Pinned", &Pinned { snapshot: hostile::snapshot(), cut: cut(), views });
+    golden.value(
+        "Pinned",
+        &Pinned { snapshot: hostile::snapshot(), cut: cut(), views, unmatched: [].into() },
+    );
     let compressed = || of_json::<Compressed>(json!("zstd"));
     for attachment in [
         Attachment::Segment("blocks".into()),

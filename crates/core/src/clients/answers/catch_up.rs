@@ -52,8 +52,8 @@ impl Answers {
     }
 
     /// Whether other nodes may have entries of the job's log that this coordinator lacks: it became
-    /// the coordinator, or stood still, and has asked no member since. After a manifest no entry
-    /// matters.
+    /// the coordinator, or stood still, and has asked no member since. After a manifest only an
+    /// acknowledgement can come, and without that a query fails.
     pub(super) fn may_be_stale(&self, facts: &Facts, job: JobId) -> bool {
         // No other node has entries of a transient query.
         let ended = facts.jobs.get(job).is_some_and(|log| log.has_manifest() || job.is_query());

@@ -96,7 +96,7 @@ pub(super) async fn copy_stream(
         let doubts = doubts_of(run.txn, &name, &open).await?;
         let warnings = [lacks_of_view(&name, &open, &cut, &KeyRange::all()), doubts].concat();
         let of_view = member(Kind::View, named.name_by_id(), names, warnings);
-        let unmatched = if cut.ended { None } else { copies::unmatched(run.txn, &open).await? };
+        let unmatched = copies::unmatched(run.txn, &open).await?;
         gaps::check_matched(&name, &open.view, unmatched, &KeyRange::all())?;
         let rows = match gaps::check_whole(&name, &open, &cut, &KeyRange::all()).and(pages) {
             Err(error) if error.code().is_of_data() => {

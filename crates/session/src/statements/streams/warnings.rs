@@ -52,11 +52,11 @@ async fn acknowledge(
 ) -> Result<Arc<Snapshot>, Error> {
     let port = Arc::clone(&run.txn.remote()?.port);
     run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
-    // Of an ended stream, only the failed events of a view can be acknowledged.
+    // Of an ended stream, only the events that fail the rows of a view can be acknowledged.
     if view.is_none() {
         stream.check_running()?;
     }
-    let unmatched = match view.filter(|_| stream.is_running()) {
+    let unmatched = match view {
         Some(view) => copies::to_acknowledge(run.txn, view).await?,
         None => Vec::new(),
     };
