@@ -141,7 +141,7 @@ pub enum Event<'e> {
     TaskDone(JobId, TaskOutput),
     /// The checkpoint was read for a new follower of a view.
     Baseline(Follower, Option<Box<Baseline>>),
-    /// The end of a stream was read for a client that wants the list of its views, or else a snapshot.
+    /// The end of a stream was read for a request about its views.
     EndedViews { origin: Origin, job: JobId, end: Option<Box<Pinned>>, request: Box<ViewRequest> },
     /// Rows were read for the delivery with this number.
     DeliveryRows { job: JobId, delivery: u64, output: TaskOutput },

@@ -118,7 +118,7 @@ pub enum Purpose {
     StreamSummary(Origin),
     /// A client wants rows that a stream has published.
     Rows(Origin),
-    /// A client wants the list of the views of a stream that has ended, or else a snapshot.
+    /// A client asks about the views of a stream that has ended.
     EndedViews { origin: Origin, job: JobId, request: Box<ViewRequest> },
     /// A new follower of a view needs the newest checkpoint.
     Baseline(Box<Follower>),
