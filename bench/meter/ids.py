@@ -54,7 +54,8 @@ class Filled:
     def bulk_rate(self, events: int) -> float:
         self.turns += 1
         start = NOW - timedelta(days=1, minutes=-self.turns)
-        rate = events / self.publish(replace(self.usage, events=events, start=start, span=timedelta(minutes=1)), range(events))
+        new = replace(self.usage, events=events, start=start, span=timedelta(minutes=1))
+        rate = events / self.publish(new, range(events))
         self.meter.settle()
         return rate
 
@@ -64,7 +65,7 @@ class Filled:
         return rate
 
     def failover_millis(self) -> float:
-        """The time from the death of the coordinator until a total has new events of all slots, and no old one twice."""
+        """The time from the death of the coordinator until a total has new events of all slots, and no retry."""
         meter, self.turns = self.meter, self.turns + 1
         subject, coordinator = f"failover-{self.turns}", meter.status()["coordinator"]
         events = "".join(event(f"{subject}-{number}", NOW, subject, 1) for number in range(1_000))

@@ -287,7 +287,10 @@ impl Compared {
     pub(super) fn text(&self) -> String {
         let line = |(name, verdict): &(String, Verdict)| {
             let remarks = [
-                (verdict.skipped, "rows were skipped because some of their events are retired or fail"),
+                (
+                    verdict.skipped,
+                    "rows were skipped because some of their events are retired or fail",
+                ),
                 (verdict.pending, "rows wait for their next revision"),
                 (verdict.failed, "events fail"),
                 (verdict.misfits, "events have a value that an added column can't read"),
