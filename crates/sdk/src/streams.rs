@@ -58,10 +58,17 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
         requests::state(cluster, ended.job).await?;
     }
     let before = found.filter(|found| found.state == JobState::Running).map(|found| found.job);
-    if let Some(job) = before
-        && !has_ended(cluster, new.name, job).await?
-    {
-        return adopt(cluster, job, new).await;
+    if let Some(job) = before {
+        let adopted = match has_ended(cluster, new.name, job).await {
+            Ok(false) => adopt(cluster, job, new).await.map(Some),
+            ended => ended.map(|_| None),
+        };
+        match adopted {
+            Ok(Some(started)) => return Ok(started),
+            // It was dropped meanwhile, or was never acknowledged and only a member that is away has it.
+            Ok(None) | Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
     }
     let (view, rules) = cluster.terms().await?;
     let plan = StreamPlan::parse(new.text).ok();

@@ -65,15 +65,24 @@ pub struct Kept {
     pub standing: Standing,
 }
 
-/// The outcome of an event when its part was written. Later events can only move it down this list.
+/// The outcome of an event when its part was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Standing {
     /// It counts.
     Counts,
-    /// It is a duplicate or a conflict.
+    /// It is a duplicate; with a horizon, also a conflict.
     Repeats,
     /// It is deleted or retired. The part has its hashes and its time, which still keep retries from counting.
     Erased,
+    /// It is a conflict in a stream without a horizon, where its original may go before it.
+    Contradicts,
+}
+
+impl Standing {
+    /// The standing after it was judged again. No event counts again, and nothing erased returns.
+    pub(crate) fn then(self, now: Self) -> Self {
+        if self == Self::Erased || now == Self::Counts { self } else { now }
+    }
 }
 
 /// Hashes of the id and the content with which an event was stored, before it was [rekeyed](crate::rekey).

@@ -1,7 +1,6 @@
 //! Gives deduplicated events the shape of [`WindowPart`]s.
 
 use std::collections::BTreeMap;
-use std::slice;
 
 use bytes::Bytes;
 use cortado_engine::view::Counter;
@@ -119,18 +118,19 @@ impl<'p> Parts<'p> {
                 else {
                     continue;
                 };
-                let own =
-                    Copies { kind, window, id: dedup.id(number), events: slice::from_ref(event) };
-                if original.event != *event {
-                    self.judge(&own, &original.event);
-                } else if history.judge(event).0 == Outcome::Counted {
-                    let all = history.events.iter().map(|seen| seen.event);
-                    events.clear();
-                    events.extend(all.filter(|copy| request.key_of(kind, copy) == key));
-                    self.count(&Copies { events: &events, ..own }, number);
-                } else {
-                    // Its original is retired and gone.
-                    self.parts[window].duplicates += 1;
+                let id = dedup.id(number);
+                match history.judge(event).0 {
+                    Outcome::Counted => {
+                        let all = history.events.iter().map(|seen| seen.event);
+                        events.clear();
+                        events.extend(all.filter(|copy| request.key_of(kind, copy) == key));
+                        self.count(&Copies { kind, window, id, events: &events }, number);
+                    }
+                    Outcome::Duplicate => self.parts[window].duplicates += 1,
+                    // Of the events in kept windows, only conflicts are ever erased.
+                    Outcome::Conflict | Outcome::Deleted => {
+                        self.add_conflict((window, id), event, &original.event, false);
+                    }
                 }
             }
         }
@@ -162,21 +162,28 @@ impl<'p> Parts<'p> {
         let had = |event: &Sighting| self.request.wanted.windows[window].had(&event.place);
         // If one is new, the others may have counted before, although the original was there.
         let has_news = *original != events[0] && !events.iter().all(had);
-        let part = &mut self.parts[window];
         for event in events {
             match Outcome::of(event, original) {
                 Outcome::Counted => {}
-                Outcome::Duplicate | Outcome::Deleted => part.duplicates += 1,
-                Outcome::Conflict => {
-                    let is_deleted =
-                        event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
-                    let (origin, is_news) =
-                        (event.place, !is_deleted && (has_news || !(had(event) && had(original))));
-                    let (id, counts) = (id.to_owned(), original.place);
-                    part.conflicts.push(Conflict { origin, id, counts, is_news });
-                }
+                Outcome::Duplicate | Outcome::Deleted => self.parts[window].duplicates += 1,
+                Outcome::Conflict => self.add_conflict((window, id), event, original, has_news),
             }
         }
+    }
+
+    /// A conflict is news if the last revision has lacked one of the two events, or if its window `has_news`.
+    fn add_conflict(
+        &mut self,
+        (window, id): (usize, &str),
+        event: &Sighting,
+        original: &Sighting,
+        has_news: bool,
+    ) {
+        let had = |event: &Sighting| self.request.wanted.windows[window].had(&event.place);
+        let is_deleted = event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
+        let is_news = !is_deleted && (has_news || !(had(event) && had(original)));
+        let (origin, counts) = (event.place, original.place);
+        self.parts[window].conflicts.push(Conflict { origin, id: id.to_owned(), counts, is_news });
     }
 
     /// Notes the later windows with an event that a new one of this window precedes within the horizon.

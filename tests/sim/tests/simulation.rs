@@ -187,6 +187,16 @@ fn a_publisher_continues_its_newest_generation_although_a_cut_off_node_has_misse
 }
 
 #[test]
+fn a_create_goes_on_if_only_an_absent_member_has_the_listed_stream() {
+    run(7_103_565, Scenario::of_seed(7_103_565));
+}
+
+#[test]
+fn a_conflict_stays_one_after_its_original_has_retired() {
+    run(7_103_675, Scenario::of_seed(7_103_675));
+}
+
+#[test]
 fn a_create_begins_again_if_another_one_gives_its_load_up() {
     run(15_013_913, Scenario::of_seed(15_013_913));
 }

@@ -92,7 +92,7 @@ fn without_a_horizon_the_first_event_counts_for_as_long_as_it_is_kept() {
     meter.csv("VACUUM usage");
     // Retries with a later and an earlier time, and another event with a taken id.
     meter.post(&[prompt(1, "11-12T10:00", "acme", 1), prompt(2, "11-01T10:00", "acme", 1)]);
-    meter.post(&[prompt(2, "11-03T10:00", "birch", 1)]);
+    meter.post(&[prompt(1, "11-12T10:00", "birch", 1)]);
     assert_eq!(counts(5), [2, 2, 1]);
     assert_eq!(meter.csv(days), ["1,2024-11-02", "2,2024-11-10"]);
     let audit = meter.events(&["audit", "--out", &meter.write("audit.db", ""), "--json"]).json();

@@ -166,15 +166,16 @@ impl Sink for Packing<'_> {
                 let outcome = history.judge(&seen.event).0;
                 let now = match outcome {
                     Outcome::Counted => Standing::Counts,
+                    Outcome::Conflict if seen.event.arrival.is_some() => Standing::Contradicts,
                     Outcome::Duplicate | Outcome::Conflict => Standing::Repeats,
                     Outcome::Deleted => Standing::Erased,
                 };
                 match (seen.subject(), seen.event.kept) {
                     (Some(number), kept) => {
-                        let standing = kept.map_or(now, |(.., before)| now.max(before));
+                        let standing = kept.map_or(now, |(.., before)| before.then(now));
                         judged[number] = Some((seen.event, standing, outcome == Outcome::Conflict))
                     }
-                    (None, Some((part, _, before))) if now > before => {
+                    (None, Some((part, _, before))) if before.then(now) != before => {
                         _ = state.packed.outdated.insert(part)
                     }
                     (None, _) => {}
@@ -194,7 +195,7 @@ impl Sink for Packing<'_> {
                 if event.at_ms >= self.terms.kept_ms {
                     if event.at_ms < self.terms.erased_ms {
                         standing = Standing::Erased;
-                    } else if is_conflict && standing == Standing::Repeats {
+                    } else if is_conflict && standing != Standing::Erased {
                         if letters::names(&self.terms.letters, event.place, line) {
                             standing = Standing::Erased;
                             state.packed.deleted.insert(event.place);

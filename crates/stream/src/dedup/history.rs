@@ -96,9 +96,11 @@ impl<'h> History<'h> {
             return (Outcome::Deleted, event);
         }
         let original = if event.is_sent { &self.events[self.original(event)].event } else { event };
+        // If the first one that is left does not count either, the true original may be retired and gone.
+        let may_lack_original = original.standing() != Standing::Counts;
         let outcome = match (Outcome::of(event, original), event.standing()) {
-            // Its original is retired. It may be a dead letter, whose values must remain erasable.
-            (Outcome::Counted, Standing::Repeats) => Outcome::Conflict,
+            (_, Standing::Repeats) if may_lack_original => Outcome::Duplicate,
+            (_, Standing::Contradicts) if may_lack_original => Outcome::Conflict,
             (Outcome::Counted, Standing::Erased) => Outcome::Deleted,
             (outcome, _) => outcome,
         };

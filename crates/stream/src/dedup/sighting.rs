@@ -237,8 +237,9 @@ impl Record for Sighting {
                 stamp_ms: stamp.cast_signed(),
             }),
             kept: (part != 0).then(|| {
-                let standing = [Standing::Counts, Standing::Repeats, Standing::Erased]
-                    [(rest >> POSITION_BITS) as usize % 4 % 3];
+                let standing =
+                    [Standing::Counts, Standing::Repeats, Standing::Erased, Standing::Contradicts]
+                        [(rest >> POSITION_BITS) as usize % 4];
                 (Edge(part), rest as u16, standing)
             }),
             at_ms: at_ms.cast_signed(),

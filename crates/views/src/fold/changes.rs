@@ -34,7 +34,9 @@ impl Changes<'_> {
         let (outcome, original) = history.judge(event);
         let mut effect = match outcome {
             Outcome::Counted => Effect::Adds,
-            Outcome::Duplicate if self.give_one_row(event, original) => Effect::Nothing,
+            Outcome::Duplicate if event != original && self.give_one_row(event, original) => {
+                Effect::Nothing
+            }
             Outcome::Duplicate | Outcome::Conflict | Outcome::Deleted => Effect::Marks,
         };
         // A refold marks rows, too: an earlier coordinator may have published them from a view that it never saved.
