@@ -134,11 +134,13 @@ impl World {
     }
 
     /// Ends a node once all run and any upgrade is over, and starts it when the stream has shown progress.
-    /// A node that is recovering is in no quorum, and a new member takes no roles, so then none stays away.
+    /// A node that is recovering is in no quorum, a new member takes no roles, and a first founding of the catalog
+    /// needs all members once it has their promises. So then none stays away.
     pub(crate) fn keep_one_away(&mut self) {
         let cores =
             || self.nodes.iter().map(|node| node.process.as_ref().map(|process| &process.core));
-        let recovers = cores().flatten().any(|core| core.sees_recovery() || core.has_new_member());
+        let recovers = cores().flatten().any(|core| core.sees_recovery() || core.has_new_member())
+            || cores().flatten().all(|core| core.catalog().is_some_and(|status| status.epoch == 0));
         let is_upgraded = self.scenario.upgrade.is_none() || self.upgraded.has_happened;
         let is_ready = !recovers && is_upgraded && cores().all(|core| core.is_some());
         let Some(Actor::Owner(owner)) = self.clients.last_mut() else { return };

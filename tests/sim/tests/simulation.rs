@@ -197,6 +197,11 @@ fn a_conflict_stays_one_after_its_original_has_retired() {
 }
 
 #[test]
+fn a_first_founding_ends_when_the_member_that_has_left_it_returns() {
+    run(7_108_827, Scenario::of_seed(7_108_827));
+}
+
+#[test]
 fn a_create_begins_again_if_another_one_gives_its_load_up() {
     run(15_013_913, Scenario::of_seed(15_013_913));
 }
