@@ -42,6 +42,16 @@ impl State {
         self.names.get(&id).map(|entry| &entry.name)
     }
 
+    /// Whether a stream or a view was dropped. The views of a stream are forgotten as soon as its drop begins.
+    #[must_use]
+    pub fn is_dropped(&self, id: NameId) -> bool {
+        let state_of = |id| self.name(id).map(|name| name.state);
+        match (id.view, state_of(NameId::of(id.stream))) {
+            (_, Some(NameState::Dropped)) | (Some(_), Some(NameState::Cancelled)) => true,
+            _ => state_of(id) == Some(NameState::Dropped),
+        }
+    }
+
     /// A stream and then its views, in any state.
     pub fn names_of(&self, stream: JobId) -> impl Iterator<Item = &Name> {
         let names = self.names.range(NameId::of(stream)..).map(|(_, entry)| &entry.name);

@@ -157,5 +157,5 @@ pub fn last_view(facts: &Facts, job: JobId) -> Option<ViewId> {
 
 /// Whether the catalog has dropped a stream or a view.
 pub fn is_dropped(facts: &Facts, id: NameId) -> bool {
-    listed(facts, id).is_some_and(|name| name.state == NameState::Dropped)
+    facts.catalog.state().is_some_and(|state| state.is_dropped(id))
 }

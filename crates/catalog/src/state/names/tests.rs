@@ -87,6 +87,20 @@ fn of_the_reserved_views_with_one_name_only_the_greatest_id_can_be_committed() {
 }
 
 #[test]
+fn a_view_that_is_reported_after_the_drop_of_its_stream_is_dropped() {
+    for end in [Cancelled, Dropped] {
+        let (mut state, x) = (State::default(), stream(1, "x"));
+        let view = x.of_view(ViewId(1), "v", Reserved);
+        report(&mut state, &x, Live);
+        assert_eq!(reserve(&mut state, &view), Ok(true));
+        assert!(!state.is_dropped(view.id));
+        report(&mut state, &x, end);
+        report(&mut state, &view, Live);
+        assert_eq!([x.id, view.id].map(|id| state.is_dropped(id)), [end == Dropped, true]);
+    }
+}
+
+#[test]
 fn a_stream_follows_an_ended_one_whose_views_keep_their_names() {
     let (mut state, [old, new]) = (State::default(), [1, 2].map(|job| stream(job, "x")));
     let [of_old, of_new] = [&old, &new].map(|stream| stream.of_view(ViewId(1), "v", Reserved));
