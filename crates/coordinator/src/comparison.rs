@@ -81,11 +81,14 @@ fn compares(facts: &Facts) -> bool {
     facts.config.planted != Some(PlantedBug::TrustOwnCopy)
 }
 
-/// All that this node has of the entries whose numbers are chosen by counting.
+/// All that this node has of the entries whose numbers are chosen by counting. Batches without their meta slot have their own
+/// digests, and so become suspects: a wrong copy of another slot would keep the meta slot out for good.
 fn counted_entries(facts: &Facts, job: JobId) -> Vec<(Edge, Coverage)> {
     let batches = facts.ledger.edges(job, Edge::is_publisher);
-    let batches =
-        batches.map(|(edge, index)| (edge, index.meta().minus(&Coverage::range(0, index.floor()))));
+    let batches = batches.flat_map(|(edge, index)| {
+        let kept = index.meta().minus(&Coverage::range(0, index.floor()));
+        [(edge, kept), (edge, index.without_meta())]
+    });
     let mut counted = Coverage::default();
     for numbers in [JobEntry::SETS, JobEntry::OPENING] {
         counted.insert_range(numbers.start, numbers.end);

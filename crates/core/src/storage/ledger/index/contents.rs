@@ -44,6 +44,12 @@ impl EdgeIndex {
         holdings.into_iter().filter_map(|(last, holding)| last.map(|_| holding)).collect()
     }
 
+    /// The numbers of which only other slots than the meta slot are here.
+    pub fn without_meta(&self) -> Coverage {
+        let gaps = Coverage::range(0, self.end()).minus(self.meta());
+        self.contents(&gaps).map(|(number, ..)| number).collect()
+    }
+
     /// Whether a member has the same contents as the meta slot here.
     pub fn agrees_with(&self, holding: &Holding) -> bool {
         let mut own = Content::default();
