@@ -65,6 +65,7 @@ fn views_and_scans_warn_of_stored_values_that_an_added_column_cannot_read(cluste
     meter.events(&["stop", "--wait"]);
     assert_eq!(meter.events(&["check", "--json"]).json()["views"][0]["unreadable"], 1);
     check(&meter, "SELECT sum(tokens) FROM usage", &json!([2]), Some("1 stored value"));
-    // Nothing can correct the event any more.
-    check(&meter, "SELECT tokens FROM totals", &json!([2]), Some(misfit));
+    meter.sql("SELECT tokens FROM totals").run().exits(2, &["would lack events", misfit]);
+    meter.csv("ALTER MATERIALIZED VIEW totals ACKNOWLEDGE WARNINGS");
+    check(&meter, "SELECT tokens FROM totals", &json!([2]), None);
 }
