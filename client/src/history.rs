@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::parts::Parts;
-use crate::stream::{self, Events, POLL_EVERY};
+use crate::stream::{self, AT_ONCE, Events, POLL_EVERY};
 use crate::{Cluster, Error};
 
 /// Number of batches in the first request.
@@ -27,8 +27,6 @@ const MOST_BATCHES: u16 = 64;
 const SMALL_ANSWER: usize = 1 << 20;
 /// Answers that are read ahead.
 const AHEAD: usize = 2;
-/// Requests under way at the same time.
-pub(crate) const AT_ONCE: usize = 8;
 /// Number of attempts if windows are retired during a second count.
 pub(crate) const TRIES: usize = 5;
 

@@ -475,5 +475,7 @@ pub async fn cut(cluster: &Cluster, job: JobId, (edge, batch): (Edge, u64)) -> R
     }
 }
 
+/// Requests under way at the same time.
+pub(crate) const AT_ONCE: usize = 8;
 /// Pause between two requests for rows.
 pub const POLL_EVERY: Duration = Duration::from_millis(200);

@@ -17,7 +17,7 @@ use cortado_views::recount::LastRows;
 use futures_util::{StreamExt, TryStreamExt};
 
 use crate::cluster::unexpected;
-use crate::history::AT_ONCE;
+use crate::stream::AT_ONCE;
 use crate::{Cluster, Error, stream};
 
 async fn ask(

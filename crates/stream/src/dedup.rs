@@ -20,6 +20,7 @@
 mod batch_index;
 mod filter;
 mod history;
+mod id_hash;
 mod operator;
 mod part_index;
 mod run;

@@ -1,6 +1,7 @@
 //! Simulated streams: an owner that makes the stream, reads what is published and ends it;
 //! publishers that die and come back; and a model that counts the same events in one set.
 
+mod answers;
 mod asking;
 mod clients;
 mod clock;

@@ -11,11 +11,13 @@ use cortado_stream::{Cut, PublishedWindow, SharedTexts, StreamPlan, WindowKey};
 use cortado_windows::{Tally, group_key};
 
 use super::index::{Published, WindowIndex};
-use span::{OutputsRead, SpanSum};
-use touches::Stint;
+use span::SpanSum;
+pub(super) use stint::PublishedIn;
+use stint::Stint;
 
 mod rounds;
 mod span;
+mod stint;
 mod sums;
 mod touches;
 
@@ -54,15 +56,6 @@ struct Revision {
     alerts: Box<[(u16, Vec<String>)]>,
     /// The first output batch of its round.
     place: (Edge, u64),
-}
-
-/// The round in which revisions were published.
-pub(super) struct PublishedIn {
-    /// Its first output batch.
-    pub(super) place: (Edge, u64),
-    pub(super) cut: Arc<Cut>,
-    /// How many batches of each edge of outputs its coordinator had read.
-    pub(super) outputs: OutputsRead,
 }
 
 impl Windows {

@@ -10,8 +10,9 @@ use cortado_engine::{Scratch, ScratchError};
 use cortado_protocol::view::BatchSet;
 
 use super::filter::{Filter, shrink};
+use super::id_hash::IdHash;
 use super::run::{Run, merged, with_id};
-use super::sighting::{IdHash, Sighting};
+use super::sighting::Sighting;
 use crate::batch_set::{contains, extend, intersects, minus};
 
 /// Most sightings that stay in memory.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::sighting::IdHash;
+use super::id_hash::IdHash;
 
 type Block = [u32; 8];
 /// With 16 bits for each id, about one of 800 other ids passes.

@@ -10,7 +10,8 @@ use cortado_protocol::view::BatchSet;
 
 use super::batch_index::BatchIndex;
 use super::history::{History, Role, Seen};
-use super::sighting::{IdHash, Sighting};
+use super::id_hash::IdHash;
+use super::sighting::Sighting;
 use crate::batch_set::{Batch, contains, extend, insert, minus, without_parts};
 use crate::event::Fact;
 

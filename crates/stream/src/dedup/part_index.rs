@@ -14,8 +14,8 @@ use cortado_engine::{FinalError, Scratch, ScratchError};
 use cortado_protocol::Edge;
 
 use super::filter::{Filter, shrink};
+use super::id_hash::IdHash;
 use super::run::{Record, Run, with_id};
-use super::sighting::IdHash;
 use crate::delta::block::short_key;
 
 /// Most keys that stay in memory.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use cortado_engine::{Scratch, ScratchError, ScratchFile};
 use cortado_protocol::content_hash;
 
-use super::sighting::IdHash;
+use super::id_hash::IdHash;
 
 const CHECKSUM_BYTES: usize = 8;
 /// Most bytes of a block, and the bytes that are written at once.

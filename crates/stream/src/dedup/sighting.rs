@@ -3,40 +3,16 @@
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 
+use cortado_protocol::Edge;
 use cortado_protocol::epochs::{Arrival, Epochs};
 use cortado_protocol::stream::Place;
-use cortado_protocol::{Edge, wide_hash};
 
+use super::id_hash::IdHash;
 use super::run::Record;
 use crate::batch_set::Batch;
 use crate::event::{Fact, Spelling, Standing};
 use crate::statement::TOMBSTONE;
 use crate::untimed;
-
-/// 128 bits that stand for an id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct IdHash {
-    pub(crate) high: u64,
-    pub(super) low: u64,
-}
-
-impl IdHash {
-    pub(super) fn of(id: &str) -> Self {
-        wide_hash(id.as_bytes()).into()
-    }
-}
-
-impl From<u128> for IdHash {
-    fn from(hash: u128) -> Self {
-        Self { high: (hash >> 64) as u64, low: hash as u64 }
-    }
-}
-
-impl From<IdHash> for u128 {
-    fn from(hash: IdHash) -> Self {
-        Self::from(hash.high) << 64 | Self::from(hash.low)
-    }
-}
 
 /// An event. Sightings are ordered by id, and those of one id as deduplication orders them, behind its
 /// corrections.

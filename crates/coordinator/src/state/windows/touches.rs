@@ -4,31 +4,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cortado_protocol::Edge;
 use cortado_stream::{Cut, WindowKey};
 use cortado_windows::Touch;
 
-use super::span::{OutputsRead, has_read};
+use super::span::has_read;
+use super::stint::Stint;
 use super::{PublishedIn, Windows};
 use crate::state::index::WindowIndex;
-
-/// Rounds of one coordinator whose cuts grow, and between which it has read nothing of others.
-#[derive(Debug)]
-pub(super) struct Stint {
-    /// The first output batch of its last round.
-    pub(super) last: (Edge, u64),
-    outputs: OutputsRead,
-    /// Those of its first and its last round.
-    cuts: (Arc<Cut>, Arc<Cut>),
-}
-
-impl Stint {
-    fn goes_on_with(&self, round: &PublishedIn) -> bool {
-        let is_foreign = |(edge, _): &&(Edge, u64)| *edge != self.last.0;
-        round.cut.contains(&self.cuts.1)
-            && round.outputs.iter().filter(is_foreign).eq(self.outputs.iter().filter(is_foreign))
-    }
-}
 
 impl Windows {
     /// The windows of a round affect others. Those that were published without the new events are
