@@ -86,7 +86,8 @@ pub(super) async fn run(
             session_here(options)
         }
     };
-    let session = session.beginning_with([Assigned::new("dialect", Some(&dialect))?]);
+    let dialect = dialect.map(|name| Assigned::new("dialect", Some(&name))).transpose()?;
+    let session = session.beginning_with(dialect);
     let session =
         if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;

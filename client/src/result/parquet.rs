@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use cortado_engine::{Numeric, Type, parse_date, parse_time};
+use cortado_engine::{Numeric, Type, instant, parse_date, parse_time};
 use cortado_session::Report;
 use parquet::basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::column::writer::ColumnWriter;
@@ -40,6 +40,8 @@ enum Store {
     },
     Timestamp {
         nanos: bool,
+        /// Whether it is in UTC, and no local time.
+        is_instant: bool,
     },
 }
 
@@ -71,7 +73,7 @@ pub(super) fn write(
                 });
                 let shown = || String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
                 column.push(value).ok_or_else(|| match column.store {
-                    Store::Timestamp { nanos: true } => Error::BadInput(format!(
+                    Store::Timestamp { nanos: true, .. } => Error::BadInput(format!(
                         "{}: Parquet has no type for nanoseconds and the time {} in one column: choose \
                          another --format",
                         report.columns[at].0,
@@ -119,7 +121,9 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         }
         Type::Date => Store::Date,
         Type::Time => Store::Time { nanos: false },
-        Type::Timestamp | Type::LocalTimestamp => Store::Timestamp { nanos: false },
+        // A TOML plan has only one kind of timestamps.
+        Type::Timestamp | Type::LocalTimestamp => {
+ Store::Timestamp { nanos: false, is_instant: ty == Type::Timestamp && report.marks_nulls } }
         Type::Text
         | Type::YearMonth
         | Type::YearHalf
@@ -136,6 +140,7 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         let values = row.fields().map(Option::unwrap_or_default);
         for ((store, whole), value) in stores.iter_mut().zip(&mut wholes).zip(values) {
             let fine = || {
+                let value = without_offset(value);
                 value.rsplit(|byte| *byte == b'.').next().is_some_and(|f| f.len() > 6)
                     && value.contains(&b'.')
             };
@@ -149,7 +154,7 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
                     *scale = (*scale).max(fraction.len().min(DIGITS as usize) as u8);
                     *whole = (*whole).max(value.iter().take_while(|byte| **byte != b'.').count());
                 }
-                Store::Time { nanos } | Store::Timestamp { nanos } if !*nanos => *nanos = fine(),
+                Store::Time { nanos } | Store::Timestamp { nanos, .. } if !*nanos => *nanos = fine(),
                 _ => {}
             }
         }
@@ -184,8 +189,8 @@ fn schema(report: &Report<'_>, stores: &[Store]) -> Written<Schema> {
             Store::Text => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
             Store::Date => (Physical::INT32, Some(LogicalType::Date)),
             Store::Time { nanos } => (Physical::INT64, Some(LogicalType::time(false, unit(nanos)))),
-            Store::Timestamp { nanos } => {
-                (Physical::INT64, Some(LogicalType::timestamp(false, unit(nanos))))
+            Store::Timestamp { nanos, is_instant } => {
+                (Physical::INT64, Some(LogicalType::timestamp(is_instant, unit(nanos))))
             }
         };
         let mut field = Schema::primitive_type_builder(name, physical)
@@ -256,8 +261,8 @@ impl Column {
             }
             Values::Numbers(values) => values.push(match self.store {
                 Store::Time { nanos } => units(0, parse_time(value)?, nanos)?,
-                Store::Timestamp { nanos } => {
-                    let (date, time) = value.split_at_checked(10)?;
+                Store::Timestamp { nanos, .. } => {
+                    let (date, time) = without_offset(value).split_at_checked(10)?;
                     units(parse_date(date)?, parse_time(time.get(1..)?)?, nanos)?
                 }
                 _ => number(value)?,
@@ -291,6 +296,10 @@ impl Column {
         };
         written.map(drop)
     }
+}
+
+fn without_offset(time: &[u8]) -> &[u8] {
+    time.strip_suffix(instant::OFFSET).unwrap_or(time)
 }
 
 fn number<N: std::str::FromStr>(text: &[u8]) -> Option<N> {

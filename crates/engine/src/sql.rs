@@ -27,7 +27,7 @@ pub use cortado_sql::{
     may_have_effects, names_rows, next_value_of, outline, parameters_in, parse, quoted, quoted_key,
     relation_named, respelled, rounds_interval, rows_stay, shape,
 };
-pub use cortado_types::{Choice, Context, Diagnostic, Language, Settings, SqlState};
+pub use cortado_types::{Choice, Context, Diagnostic, Dialect, Language, Settings, SqlState};
 
 pub use self::prepare::{Prepared, prepare};
 pub use crate::plan::sql::work_in;

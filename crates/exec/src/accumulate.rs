@@ -484,6 +484,15 @@ impl Accumulator {
         are_whole.then_some(all)
     }
 
+    /// An average with the digits of the result's type.
+    fn quotient(&self, sum: Numeric, count: u64) -> Option<Numeric> {
+        let count = Numeric::of_decimal(count.into(), 0);
+        match self.output {
+            Type::Numeric(scale) => sum.divided_to(count, scale),
+            _ => sum.divided(count),
+        }
+    }
+
     /// The result of a group with enough values; `None` if it does not fit its type.
     #[inline]
     fn result<'r>(&'r self, group: usize, buffer: &'r mut Vec<u8>) -> Option<Cell<'r>> {
@@ -511,10 +520,13 @@ impl Accumulator {
                 | States::Distinct(_) => None,
             },
             Outcome::Mean => match &self.states {
-                States::NumericSums(all) => numeric(all.sums[group].mean(count), buffer),
+                States::NumericSums(all) => {
+                    let (sum, mean) = (&all.sums[group], |sum| self.quotient(sum, count));
+                    numeric(sum.exact().map_or_else(|| sum.mean(count), mean), buffer)
+                }
                 States::Sums(sums) if self.output.is_numeric() => {
                     let sum = Numeric::of_sum(sums.get(group), self.input.ty.scale()?);
-                    numeric(sum.divided(Numeric::of_decimal(count.into(), 0)), buffer)
+                    numeric(self.quotient(sum, count), buffer)
                 }
                 States::Sums(sums) => {
                     let shift = self.output.scale()?.saturating_sub(self.input.ty.scale()?);

@@ -68,7 +68,7 @@ impl Lowering<'_> {
     }
 
     fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, CompileError> {
-        let Output { name, relation, select, order, offset, limit, is_unrounded, packing } = output;
+        let Output { name, relation, select, order, offset, limit, is_unrounded, has_offsets, packing } = output;
         let needed =
             select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
         let mut flow = self.exactly(relation, &needed.collect())?;
@@ -96,6 +96,7 @@ impl Lowering<'_> {
             offset: *offset,
             limit: *limit,
             marks_empty,
+            has_offsets: *has_offsets,
             packing: packing.clone(),
         };
         self.dataflow.add_fragment(Sends::Lines(flow.operator, lines), flow.reads)

@@ -27,6 +27,8 @@ pub enum AggregateKind {
     Average,
     /// An average that keeps the digits of a quotient.
     Quotient,
+    /// An average that is rounded as PostgreSQL rounds a quotient.
+    Mean,
     Variance,
     VariancePop,
     Deviation,
@@ -143,7 +145,7 @@ impl AggregateKind {
             Self::Sum => rule("sum", true, State::Sum, Outcome::State),
             Self::Min => rule("min", false, State::Least, Outcome::State),
             Self::Max => rule("max", false, State::Greatest, Outcome::State),
-            Self::Average | Self::Quotient => rule("avg", true, State::Sum, Outcome::Mean),
+            Self::Average | Self::Quotient | Self::Mean => rule("avg", true, State::Sum, Outcome::Mean),
             Self::Variance => spread("variance", true, false),
             Self::VariancePop => spread("var_pop", false, false),
             Self::Deviation => spread("stddev", true, true),
@@ -244,6 +246,9 @@ impl Aggregate {
             Outcome::Mean => match average_type(input.ty) {
                 Type::Decimal(scale) if kind == AggregateKind::Quotient => {
                     (Type::Quotient(scale), input.nullable)
+                }
+                Type::Decimal(_) if kind == AggregateKind::Mean => {
+                    (Type::Numeric(input.ty.shown_scale().unwrap_or(0)), input.nullable)
                 }
                 ty => (ty, input.nullable),
             },

@@ -86,8 +86,8 @@ impl<'a> Arguments<'a> {
             Function::Cast { .. } if ty == Type::Text && self.operands.len() == 1 => {
                 casts::to_text(self.one(), self.types[0], rows, arena)?
             }
-            Function::Cast { digits, lenient } => {
-                let column = match ty.is_numeric() {
+            Function::Cast { digits, lenient, strict } => {
+                let mut column = match ty.is_numeric() {
                     _ if is_compound => {
                         self.rowwise(1, arena, |row| casts::compound(row, ty, digits))?
                     }
@@ -95,6 +95,13 @@ impl<'a> Arguments<'a> {
                     true => numerics::convert(self, arena)?,
                     false => casts::convert(self.one(), (self.types[0], ty), digits, rows, texts),
                 };
+                if strict {
+                    casts::refuse_loose(&mut column, self.one(), ty, rows, texts);
+                }
+                if lenient { casts::excuse(column, self.one()) } else { column }
+            }
+            Function::Narrow { bits, lenient } => {
+                let column = casts::narrow(self.one(), bits, rows);
                 if lenient { casts::excuse(column, self.one()) } else { column }
             }
         })

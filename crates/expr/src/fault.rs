@@ -57,6 +57,7 @@ impl Evaluation<'_> {
         let has_zero =
             || numerics::value(&arguments, 1, row).is_some_and(|divisor| divisor.sign() == 0);
         let is_number = || ty.is_number() && numerics::value(&arguments, 0, row).is_some();
+        let is_loose = || !ty.is_strictly(arguments.texts.get(arguments.operands[0].span(row)));
         match self.program.nodes[node].op {
             Op::Arithmetic(Arithmetic::Divide | Arithmetic::Remainder, ..)
             | Op::Call(Function::Quotient, _)
@@ -70,7 +71,9 @@ impl Evaluation<'_> {
             Op::Call(Function::Cast { .. }, _) if arguments.types[0] == Type::Json => {
                 SqlState::INVALID_ARGUMENT
             }
-            Op::Call(Function::Cast { .. }, _) if !is_number() => SqlState::INVALID_TEXT,
+            Op::Call(Function::Cast { strict, .. }, _) if !is_number() || strict && is_loose() => {
+                SqlState::INVALID_TEXT
+            }
             _ if is_time => SqlState::TIME_OVERFLOW,
             Op::Call(
                 Function::Scalar(_) | Function::Substring | Function::Regex(_) | Function::Like(_),

@@ -83,6 +83,14 @@ pub enum Function {
     Cast {
         digits: u8,
         lenient: bool,
+        /// Whether it refuses the texts that [`Type::is_strictly`](cortado_types::Type::is_strictly) does not take.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        strict: bool,
+    },
+    /// The same integer, if it fits so many bits. Otherwise it is null if this is lenient, or else an error.
+    Narrow {
+        bits: u8,
+        lenient: bool,
     },
 }
 

@@ -94,7 +94,7 @@ impl Program {
 
 /// Whether an operation is compiled alike for every value of an operand with this type.
 fn takes_any(op: &Op, operand: Type) -> bool {
-    use Function::{Cast, Greatest, If, Least, Relabel, Same};
+    use Function::{Cast, Greatest, If, Least, Narrow, Relabel, Same};
     match op {
         Op::Compare(..) | Op::IsNull(_) | Op::And(..) | Op::Or(..) | Op::Not(_) => true,
         Op::Coalesce(..) | Op::Call(If | Same | Greatest | Least, _) => !operand.is_timestamp(),
@@ -103,7 +103,7 @@ fn takes_any(op: &Op, operand: Type) -> bool {
         | Op::Rescale(..)
         | Op::Align(..)
         | Op::Float(_)
-        | Op::Call(Relabel | Cast { .. }, _) => operand.is_number(),
+        | Op::Call(Relabel | Cast { .. } | Narrow { .. }, _) => operand.is_number(),
         _ => false,
     }
 }

@@ -68,8 +68,10 @@ pub struct Output {
     pub offset: u64,
     /// Most rows.
     pub limit: Option<u64>,
-    /// Whether quotients are written with all their digits, because another plan reads the file.
+    /// Whether quotients are written with all their digits.
     pub is_unrounded: bool,
+    /// Whether instants are written with their offsets.
+    pub has_offsets: bool,
     /// How its rows become blocks, if it is no CSV.
     pub packing: Option<Packing>,
 }

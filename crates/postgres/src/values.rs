@@ -230,10 +230,10 @@ fn write_text(
         }
         (Type::Time, _) => zoned::write_clock(coarse(narrow(ty, value)?), out),
         (Type::Timestamp, ResultValue::Spelled(text))
-            if text.len() == "2024-01-31 10:06:50".len() && *zone == TimeZone::UTC =>
+            if text.get("2024-01-31 10:06:50".len()..) == Some(instant::OFFSET)
+                && *zone == TimeZone::UTC =>
         {
             out.extend_from_slice(text);
-            out.extend_from_slice(b"+00");
         }
         (Type::Timestamp, _) => zoned::write(coarse_instant()?, zone, out),
         (Type::LocalTimestamp, _) => zoned::write_local(coarse_instant()?, out),

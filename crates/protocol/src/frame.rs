@@ -145,8 +145,15 @@ pub fn from_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError>
 /// # Errors
 /// [`FrameError::Malformed`] if the bytes do not begin with a `T`.
 pub fn first_of_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
-    let first = postcard::take_from_bytes(bytes);
-    first.map(|(value, _)| value).map_err(|_| FrameError::Malformed("not what was expected first"))
+    split_postcard(bytes).map(|(value, _)| value)
+}
+
+/// The same, with the bytes that follow it.
+///
+/// # Errors
+/// Like [`first_of_postcard`].
+pub fn split_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), FrameError> {
+    postcard::take_from_bytes(bytes).map_err(|_| FrameError::Malformed("not what was expected first"))
 }
 
 /// Reads a value, and the one that a later version has put behind it. Without such bytes, that is its default.

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use cortado_engine::ResultValue;
+use cortado_engine::{ResultValue, Type, instant};
 use cortado_engine::view::is_text_in_json;
 use cortado_sdk::Error;
 use serde_json::json;
@@ -67,6 +67,12 @@ impl<'r> JsonRows<'r> {
             match self.report.value_in(row, at) {
                 None => line.extend_from_slice(b"null"),
                 Some(value) if !is_text => value.write(line),
+                Some(value) if self.report.columns[at].1.ty == Type::Timestamp => {
+                    buffer.clear();
+                    value.write(&mut buffer);
+                    instant::to_rfc_3339(&mut buffer);
+                    line.extend([b"\"", &buffer[..], b"\""].into_iter().flatten());
+                }
                 Some(value) => {
                     let text = String::from_utf8_lossy(value.text(&mut buffer));
                     serde_json::to_writer(&mut *line, &text).expect("a text serializes to memory");

@@ -10,7 +10,6 @@ mod placement;
 pub(crate) mod ready;
 pub(crate) mod staleness;
 pub(crate) mod writes;
-mod zones;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -270,7 +269,6 @@ impl Run<'_> {
                 };
                 self.warn_of_views(&sources).await?;
                 self.warn_of_misfits(&sources, &prepared.plan).await?;
-                self.warn_of_zones(&sources, &prepared).await?;
                 return Ok(Ready { prepared, work, sources, pages: read.pages });
             }
             // A pinned cut stays as it is.

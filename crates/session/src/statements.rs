@@ -25,7 +25,7 @@ pub(crate) mod vacuum;
 mod views;
 mod with;
 
-use cortado_engine::sql::{SqlState, Statement};
+use cortado_engine::sql::{Choice, SqlState, Statement};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_sdk::{Error, Reply};
 
@@ -67,7 +67,7 @@ use crate::{Answer, Run, StatementContext};
 
 /// Runs a statement in the present transaction, and records the definition that it changes.
 pub(crate) async fn execute(run: &mut Run<'_>) -> Result<Answer, Error> {
-    if run.cx.script.rounds_interval && !run.cx.env.variables.settings().is_revised {
+    if run.cx.script.rounds_interval && !run.cx.env.variables.settings().has(Choice::Revised) {
         let message = "a precision that rounds an interval is not supported in this dialect; write only the digits that it should have";
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }

@@ -200,14 +200,21 @@ impl<'c> Binder<'c> {
     fn work(&mut self, work: &Work) -> Binding<()> {
         let plain = |rows| (rows, None);
         match work {
-            Work::Reports(reports) => reports.iter().try_for_each(|(name, query)| {
-                self.output(name, query, |this, tree| {
-                    this.query(tree, &Env::Root).map(|rows| plain(this.as_declared(rows)))
-                })
-            }),
+            Work::Reports(reports) => {
+                for (name, query) in reports {
+                    self.output(name, query, |this, tree| {
+                        this.query(tree, &Env::Root).map(|rows| plain(this.as_declared(rows)))
+                    })?;
+                }
+                let is_exact = self.has(Choice::ExactResults);
+                for output in &mut self.plan.outputs {
+                    (output.is_unrounded, output.has_offsets) = (is_exact, is_exact);
+                }
+                Ok(())
+            }
             Work::Rows(target, query) => {
                 self.output(RESULT_FILE, query, |this, tree| {
-                    this.rows_for(target, tree).map(plain)
+                    this.rows_for(target, tree).map(|rows| plain(this.in_written_order(rows)))
                 })?;
                 self.plan.outputs.iter_mut().for_each(|output| output.is_unrounded = true);
                 Ok(())
@@ -287,15 +294,15 @@ impl<'c> Binder<'c> {
         let order = if packing.is_some() { rows.order.clone() } else { rows.total_order() };
         let Rows { relation, columns, offset, limit, .. } = rows;
         let select = columns.into_iter().map(|column| (column.name, column.id)).collect();
-        let (name, is_unrounded) = (name.to_owned(), false);
         self.plan.outputs.push(Output {
-            name,
+            name: name.to_owned(),
             relation,
             select,
             order,
             offset,
             limit,
-            is_unrounded,
+            is_unrounded: false,
+            has_offsets: false,
             packing,
         });
         Ok(())

@@ -10,6 +10,8 @@ use cortado_types::{Dialect, Settings};
 
 /// In a search path, the schema that has the caller's name.
 pub const OWN_SCHEMA: &str = "\"$user\"";
+const DIALECT: &str = "dialect";
+const DIVISION: &str = "integer_division";
 const READ_ONLY: &str = "transaction_read_only";
 /// Most schemas of a search path.
 const SEARCHED: usize = 64;
@@ -48,11 +50,15 @@ static VARIABLES: &[Variable] = &[
     fixed("default_tablespace", ""),
     free("default_transaction_isolation", "serializable", isolation),
     fixed("default_transaction_read_only", "off"),
-    free("dialect", "cortado", |name| one_of(name, "cortado, postgres")),
+    free(DIALECT, "postgres", |name| {
+        let dialect = Dialect::named(name).ok_or("postgres, or the dialect that SHOW CREATE names")?;
+        Ok(dialect.name().into())
+    }),
     free("extra_float_digits", "1", |digits| one_of(digits, "1, 2, 3")),
     fixed("idle_in_transaction_session_timeout", "0"),
     fixed("in_hot_standby", "off"),
     fixed("integer_datetimes", "on"),
+    free(DIVISION, "refuse", |name| one_of(name, "refuse, truncate")),
     free("IntervalStyle", "postgres", |style| one_of(style, "postgres, iso_8601")),
     // Drivers switch it off around their queries of the catalog.
     fixed("jit", "off"),
@@ -193,8 +199,12 @@ pub struct Variables {
 }
 
 impl Variables {
-    /// Changes a value.
+    /// Changes a value. Who names a dialect gets its division, too.
     pub fn set(&mut self, Assigned { name, value }: Assigned, lifetime: Lifetime) {
+        if name == DIALECT {
+            let value = value.is_some().then(|| "truncate".to_owned());
+            self.set(Assigned { name: DIVISION, value }, lifetime);
+        }
         let lifetime = if name == READ_ONLY { Lifetime::Transaction } else { lifetime };
         let value = value.unwrap_or_else(|| self.lasting(name, Lifetime::Initial).to_owned());
         self.values.retain(|(other, own), _| *other != name || *own > lifetime);
@@ -280,14 +290,13 @@ impl Variables {
     /// What they mean for a query.
     #[must_use]
     pub fn settings(&self) -> Settings {
-        let dialect =
-            if self.get("dialect") == "postgres" { Dialect::Postgres } else { Dialect::Cortado };
+        let dialect = Dialect::named(self.get(DIALECT)).unwrap_or(Dialect::Postgres);
         let zone =
             Some(self.get("TimeZone")).filter(|name| !["UTC", "Etc/UTC", "GMT"].contains(name));
         Settings {
             dialect,
             zone: zone.map(str::to_owned),
-            is_revised: dialect == Dialect::Postgres,
+            refuses_division: dialect == Dialect::Postgres && self.get(DIVISION) == "refuse",
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The texts of single values in casts and arrays, and their keys in comparisons.
 
-use crate::column_type::Type;
+use crate::column_type::{Element, Type};
 use crate::interval::Interval;
 use crate::item::Item;
 use crate::json::{self, Json};
@@ -8,7 +8,7 @@ use crate::number::Spelling;
 use crate::numeric::Numeric;
 use crate::wire::{Cell, check_text};
 use crate::zoned::{self, TimeZone};
-use crate::{array, decimal, float, ordered, postgres};
+use crate::{array, decimal, float, instant, ordered, postgres};
 
 impl Type {
     /// The value that a text stands for. A decimal is rounded, and an instant without an offset is a time of the zone.
@@ -27,6 +27,36 @@ impl Type {
             Self::NamedOid => postgres::routine(str::from_utf8(own).ok()?)?.into(),
             _ => self.literal(own)?.0?.into(),
         })
+    }
+
+    /// Whether PostgreSQL reads a text as the same value, given that this type reads it at all. It refuses an integer with a
+    /// fraction or an exponent, and the year 0. It takes the second 60 for the next minute, which may be in the next day.
+    pub fn is_strictly(self, text: &[u8]) -> bool {
+        let text = text.trim_ascii();
+        let is_leap = || {
+            let mut parts = text.split(|byte| *byte == b':').skip(2);
+            parts.next().is_some_and(|seconds| seconds.starts_with(b"60"))
+        };
+        match self {
+            Self::Int => !text.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')),
+            Self::Date => !text.starts_with(b"0000"),
+            Self::Timestamp | Self::LocalTimestamp => !text.starts_with(b"0000") && !is_leap(),
+            Self::Uuid => !text.contains(&b':'),
+            _ => true,
+        }
+    }
+
+    /// Appends a value of a result whose instants have their offsets.
+    #[inline]
+    pub fn write_with_offsets(self, value: Cell<'_>, out: &mut Vec<u8>) {
+        match self {
+            Self::Timestamp => {
+                self.write_cell(value, out);
+                out.extend_from_slice(instant::OFFSET);
+            }
+            Self::Array(Element::Timestamp) => self.write_item(value, Some(&TimeZone::UTC), out),
+            _ => self.write_cell(value, out),
+        }
     }
 
     /// Appends a value as an array shows it. With a zone, instants have its offset.

@@ -87,6 +87,20 @@ pub(crate) fn write(instant: i64, out: &mut Vec<u8>) {
     calendar::write_time(nanos, out);
 }
 
+/// What follows an instant in a result.
+pub const OFFSET: &[u8] = b"+00";
+
+/// Respells an instant of a result for JSON, as `2024-01-01T10:06:50Z`. One without its offset stays.
+pub fn to_rfc_3339(text: &mut Vec<u8>) {
+    if text.ends_with(OFFSET)
+        && let Some(separator) = text.get_mut("2024-01-01".len())
+    {
+        *separator = b'T';
+        text.truncate(text.len() - OFFSET.len());
+        text.push(b'Z');
+    }
+}
+
 /// A time of day and what follows it: its offset from UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {

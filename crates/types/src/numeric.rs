@@ -21,7 +21,10 @@ use crate::number::Rounding;
 const DIGITS: i32 = 76;
 /// The significant digits of a quotient, and of what is calculated from one.
 const QUOTIENT_DIGITS: i32 = 38;
-/// Of these, so many are beyond the reach of a few roundings.
+/// The least significant digits of a quotient in PostgreSQL, and the digits of a group there.
+const QUOTIENT_LEAST: i32 = 16;
+const GROUP: i32 = 4;
+/// Of [`QUOTIENT_DIGITS`], so many are beyond the reach of a few roundings.
 const SAFE_DIGITS: i32 = 35;
 /// No quotient comes that close to a number of so few digits by chance.
 const SHORT_DIGITS: i32 = 24;
@@ -140,6 +143,36 @@ impl Numeric {
         }
         Self::new(divide(dividend, divisor, Rounding::Even), self.exponent - other.exponent - shift)
             .map(Self::settled)
+    }
+
+    /// The quotient as PostgreSQL has it: rounded half away from zero, to at least 16 significant digits, and to at least
+    /// the fractional digits of the operands and of `scale`. If that needs more than 76 digits, it is [`Numeric::divided`].
+    pub fn divided_to(self, other: Self, scale: u8) -> Option<Self> {
+        let (dividend, divisor) = (self.trimmed(), other.trimmed());
+        if dividend.sign() == 0 || divisor.sign() == 0 {
+            return self.divided(other);
+        }
+        let ((left, left_group), (right, right_group)) = (dividend.lead(), divisor.lead());
+        let weight = left - right - i32::from(left_group <= right_group);
+        let scale = (QUOTIENT_LEAST - GROUP * weight)
+            .max(scale.into())
+            .max(-dividend.exponent)
+            .max(-divisor.exponent);
+        let rounded = || {
+            let exponent = dividend.exponent.min(divisor.exponent - scale);
+            let (dividend, by) =
+                (dividend.mantissa_at(exponent)?, divisor.mantissa_at(exponent + scale)?);
+            Self::new(divide(dividend * divisor.sign(), by.abs(), Rounding::Nearest), -scale)
+        };
+        rounded().or_else(|| self.divided(other))
+    }
+
+    /// The place and the value of its first digit in the base 10,000, in which PostgreSQL keeps numbers.
+    fn lead(self) -> (i32, I256) {
+        let weight = (self.magnitude() - 1).div_euclid(GROUP);
+        let (size, by) = (self.mantissa.abs(), self.exponent - GROUP * weight);
+        let power = POWERS[by.unsigned_abs() as usize];
+        (weight, if by < 0 { size / power } else { size * power })
     }
 
     /// The sum with the digits of a quotient.

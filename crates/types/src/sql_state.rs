@@ -56,6 +56,7 @@ impl SqlState {
     pub const UNDEFINED_COLUMN: Self = Self(*b"42703");
     pub const UNDEFINED_OBJECT: Self = Self(*b"42704");
     pub const DUPLICATE_OBJECT: Self = Self(*b"42710");
+    pub const AMBIGUOUS_FUNCTION: Self = Self(*b"42725");
     pub const GROUPING: Self = Self(*b"42803");
     pub const TYPE_MISMATCH: Self = Self(*b"42804");
     pub const WRONG_KIND: Self = Self(*b"42809");

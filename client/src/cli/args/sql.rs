@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
+use cortado_engine::sql::Dialect;
 
 use crate::Error;
 use crate::cli::read_options::ReadOption;
@@ -39,9 +40,9 @@ pub(in crate::cli) struct SqlArguments {
     /// Leave no result in the cluster: queries without files get no job id
     #[arg(long, conflicts_with = "detach")]
     pub(in crate::cli) no_keep: bool,
-    /// What statements mean where PostgreSQL differs
-    #[arg(long, value_parser = ["cortado", "postgres"], default_value = "cortado")]
-    pub(in crate::cli) dialect: String,
+    /// Like SET dialect: a script that was written for an earlier release keeps its results
+    #[arg(long, value_parser = Dialect::ALL.map(Dialect::name))]
+    pub(in crate::cli) dialect: Option<String>,
     /// If the same statements run again with this key within a day, they change their tables once
     #[arg(long, value_name = "KEY")]
     pub(in crate::cli) idempotency_key: Option<String>,

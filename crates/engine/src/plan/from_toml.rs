@@ -83,6 +83,7 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
         offset: 0,
         limit: query.limit,
         is_unrounded: false,
+        has_offsets: false,
         packing: None,
     }
 }

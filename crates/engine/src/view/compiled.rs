@@ -176,7 +176,7 @@ impl View {
                     .checked_sub(grouping.keys.len())
                     .is_some_and(|at| is_sum(&grouping.aggregates[at])),
                 Op::Rescale(operand, _) | Op::Float(operand) => adds[operand],
-                Op::Call(Function::Cast { .. } | Function::Relabel, ref operands) => {
+                Op::Call(Function::Cast { .. } | Function::Narrow { .. } | Function::Relabel, ref operands) => {
                     adds[operands[0]] && (ty.is_numeric() || ty == Type::Float)
                 }
                 Op::Coalesce(operand, other) => {

@@ -33,8 +33,7 @@ pub(super) struct Definition {
     /// The [bound plan](super::bound). From version 2 on, it follows the other fields.
     #[serde(skip)]
     pub(super) plan: Option<String>,
-    /// Those of the query. The dialect and the zone follow the plan, unless they are the default ones. `true` follows
-    /// them if the dialect is revised.
+    /// Those of the query. Their compact form follows the plan, unless they are the default ones. Each flag is a byte.
     #[serde(skip)]
     pub(super) settings: Settings,
 }
@@ -50,14 +49,26 @@ pub(super) struct Frozen {
     pub(super) rows: Encoded,
 }
 
+/// Reads what follows a plan.
+fn settings_in(bytes: &[u8]) -> Option<Settings> {
+    if bytes.is_empty() {
+        return Some(Settings::default());
+    }
+    let ((is_postgres, zone), flags) = frame::split_postcard(bytes).ok()?;
+    let flags = flags.iter().map(|byte| (*byte <= 1).then_some(*byte == 1));
+    Settings::of_compact(is_postgres, zone, &flags.collect::<Option<Vec<_>>>()?)
+}
+
 impl Definition {
     /// `None` if the body is too long.
     pub(super) fn encode(&self) -> Option<Bytes> {
-        let Settings { dialect, zone, is_revised } = &self.settings;
         let body = match &self.plan {
             Some(plan) if self.settings.is_default() => frame::to_postcard(&(self, plan)),
-            Some(plan) if *is_revised => frame::to_postcard(&(self, plan, dialect, zone, true)),
-            Some(plan) => frame::to_postcard(&(self, plan, dialect, zone)),
+            Some(plan) => {
+                let (is_postgres, zone, flags) = self.settings.to_compact();
+                let head = frame::to_postcard(&(self, plan, is_postgres, zone));
+                head.into_iter().chain(flags.into_iter().map(u8::from)).collect()
+            }
             None => frame::to_postcard(self),
         };
         (body.len() <= BODY_BYTES).then(|| {
@@ -77,22 +88,13 @@ impl Definition {
             )
             .ok()?;
             let definition = match language {
-                Language::V1 => frame::from_postcard(&body),
-                Language::V2 => frame::from_postcard(&body)
-                    .or_else(|_| {
-                        frame::from_postcard(&body)
-                            .map(|(rest, plan, dialect, zone)| (rest, plan, dialect, zone, false))
-                    })
-                    .map(|(rest, plan, dialect, zone, is_revised)| {
-                        (rest, plan, Settings { dialect, zone, is_revised })
-                    })
-                    .or_else(|_| {
-                        frame::from_postcard(&body)
-                            .map(|(rest, plan)| (rest, plan, Settings::default()))
-                    })
-                    .map(|(rest, plan, settings)| Self { plan: Some(plan), settings, ..rest }),
+                Language::V1 => frame::from_postcard(&body).ok()?,
+                Language::V2 => {
+                    let ((rest, plan), tail) = frame::split_postcard(&body).ok()?;
+                    Self { plan: Some(plan), settings: settings_in(tail)?, ..rest }
+                }
             };
-            definition.ok().filter(Self::has_known_types)
+            Some(definition).filter(Self::has_known_types)
         };
         read().ok_or_else(|| "the view's definition is damaged".into())
     }

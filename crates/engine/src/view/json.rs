@@ -2,9 +2,10 @@
 
 use cortado_exec::chunk::{Vector, too_wide};
 use cortado_exec::error::FinalError;
+use cortado_exec::typed_rows::ResultValue;
 use cortado_expr::with_all_causes;
 use cortado_types::wire::DeltaError;
-use cortado_types::{PRINTED_BYTES, Type};
+use cortado_types::{Choice, PRINTED_BYTES, Type, instant};
 use serde_json::json;
 
 use super::compiled::View;
@@ -85,6 +86,7 @@ impl View {
             keys,
             value: Vec::new(),
             line: String::new(),
+            has_offsets: self.settings().has(Choice::ExactResults),
             written: 0,
             bytes_left: bytes,
             lacks_event,
@@ -109,6 +111,8 @@ struct Writer<'w> {
     keys: Vec<String>,
     value: Vec<u8>,
     line: String,
+    /// Whether instants have their offsets. The values of keys never have them.
+    has_offsets: bool,
     written: usize,
     bytes_left: usize,
     lacks_event: &'w dyn Fn(&[u8]) -> bool,
@@ -167,8 +171,8 @@ impl Writer<'_> {
     }
 
     fn member(&mut self, column: usize, vector: &Vector, row: usize) -> Result<(), DeltaError> {
-        let (Member { start, ty, key }, is_null) =
-            (&self.members[column], vector.cell(row).is_none());
+        let (Member { start, ty, key }, cell) = (&self.members[column], vector.cell(row));
+        let is_null = cell.is_none();
         self.value.clear();
         vector.write(row, *ty, &mut self.value);
         let value =
@@ -178,6 +182,13 @@ impl Writer<'_> {
             self.line.push_str("null");
         } else if !is_text_in_json(*ty, &self.value) {
             self.line.push_str(value);
+        } else if let Some(ResultValue::Instants(ty, cell)) =
+            cell.map(|cell| ResultValue::of(*ty, cell, self.has_offsets))
+        {
+            let mut text = Vec::new();
+            ty.write_with_offsets(cell, &mut text);
+            instant::to_rfc_3339(&mut text);
+            self.line.push_str(&json!(String::from_utf8_lossy(&text)).to_string());
         } else if (*ty == Type::Text || ty.is_compound()) && needs_escapes(value) {
             self.line.push_str(&json!(value).to_string());
         } else {

@@ -10,7 +10,7 @@ use crate::chunk::{Builder, COPY_BYTES, Chunk, Feed, ROW_BYTES, too_wide};
 use crate::error::FinalError;
 use crate::report::Report;
 use crate::spill::{Merge, Sorter, Space, Writer};
-use crate::typed_rows::TypedRows;
+use crate::typed_rows::{ResultValue, TypedRows};
 
 /// Most bytes of a line with arrays or JSON, whose texts are longer than their values.
 const LINE_BYTES: usize = 2 * ROW_BYTES;
@@ -25,6 +25,8 @@ pub struct Lines {
     pub(crate) limit: Option<u64>,
     /// Whether the empty text has quotes, which tell it from null. Otherwise only an empty line has them.
     pub(crate) marks_empty: bool,
+    /// Whether instants have their offsets.
+    pub(crate) has_offsets: bool,
     /// With it, a line is an encoded row.
     pub packing: Option<Packing>,
 }
@@ -66,7 +68,7 @@ impl Lines {
         drop(all);
         rows.check_row_bytes()?;
         let types = || self.select.iter().map(|(field, _)| field.ty);
-        Ok(rows.prints_within(types(), COPY_BYTES).then(|| TypedRows::new(types(), rows, bytes)))
+        Ok(rows.prints_within(types(), COPY_BYTES).then(|| TypedRows::new(types(), rows, bytes, self.has_offsets)))
     }
 
     /// The rows of a chunk in their order.
@@ -135,13 +137,13 @@ impl Lines {
                         return Err(too_wide("row"));
                     }
                     let mut text = Vec::new();
-                    field.ty.write_cell(value, &mut text);
+                    ResultValue::of(field.ty, value, self.has_offsets).write(&mut text);
                     if line.len() + text.len() > LINE_BYTES {
                         return Err(too_wide("row"));
                     }
                     self.write_text(&text, line);
                 }
-                Some(value) => field.ty.write_cell(value, line),
+                Some(value) => ResultValue::of(field.ty, value, self.has_offsets).write(line),
             }
         }
         self.end_line(line);

@@ -121,6 +121,9 @@ impl Compiler<'_> {
             _ => ls.max(rs),
         };
         let is_inexact = op == Arithmetic::Divide && !self.divides_evenly(l, r, scale);
+        if is_inexact && self.program.has(Choice::RoundedQuotients) {
+            return Some(Type::Numeric(ls.max(rs)));
+        }
         if is_inexact || types.iter().any(|ty| matches!(ty, Type::Quotient(_))) {
             let least =
                 if self.program.has(Choice::LongQuotients) { Choice::QUOTIENT_SCALE } else { 0 };

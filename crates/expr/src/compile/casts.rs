@@ -77,7 +77,26 @@ impl Compiler<'_> {
         {
             return Ok(node);
         }
-        self.convert_to(node, ty, declared, lenient)
+        let value = self.convert_to(node, ty, declared, lenient)?;
+        // A look-up needs its parameters as they are.
+        let is_given = self.program.remarks.parameters.contains_key(&node);
+        Ok(if is_given { value } else { self.narrowed(value, to, lenient) })
+    }
+
+    /// The value of a cast, within the range of the integer type that it names.
+    fn narrowed(&mut self, node: NodeId, name: &DataType, lenient: bool) -> NodeId {
+        let bits = match &*plain_name(name) {
+            _ if self.ty(node) != Type::Int || !self.program.has(Choice::StrictCasts) => return node,
+            "smallint" | "int2" => 16,
+            "integer" | "int" | "int4" => 32,
+            _ => return node,
+        };
+        let op = Op::Call(Function::Narrow { bits, lenient }, [node].into());
+        if !lenient {
+            return self.node(op, Type::Int, &[node], true);
+        }
+        let fallible = self.program.nodes[node].fallible;
+        self.program.add(op, ColumnType { ty: Type::Int, nullable: true }, fallible)
     }
 
     /// Whether a text is known to have neither a point nor an exponent.
@@ -324,6 +343,7 @@ impl Compiler<'_> {
     }
 
     fn converted(&mut self, node: NodeId, to: Type, digits: u8, lenient: bool) -> NodeId {
+        let node = if to == Type::Text { self.unrounded(node) } else { node };
         if to == Type::Text
             && matches!(self.ty(node), Type::Float | Type::Time | Type::LocalTimestamp)
             && self.program.has(Choice::Functions)
@@ -338,7 +358,10 @@ impl Compiler<'_> {
                 | (_, Type::Array(Element::Timestamp))
         ) && !self.program.remarks.settings.is_default();
         let operands = [node].into_iter().chain(is_zoned.then(|| self.session_zone())).collect();
-        let op = Op::Call(Function::Cast { digits, lenient }, operands);
+        let strict = self.ty(node) == Type::Text
+            && (to.is_timestamp() || matches!(to, Type::Int | Type::Date | Type::Uuid))
+            && self.program.has(Choice::StrictCasts);
+        let op = Op::Call(Function::Cast { digits, lenient, strict }, operands);
         let fits = digits == MAX_DIGITS
             && to.scale().is_some_and(|scale| self.ty(node).always_fits(scale));
         let fits = fits || (to.is_numeric() && self.ty(node).is_number());

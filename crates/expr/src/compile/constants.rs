@@ -72,7 +72,8 @@ impl Compiler<'_> {
             return self.compound_literal(&text, wanted).map(Some);
         }
         let Some((value, example)) = wanted.literal(&text) else { return Ok(None) };
-        let value = value.ok_or_else(|| {
+        let is_loose = self.program.has(Choice::StrictCasts) && !wanted.is_strictly(&text);
+        let value = value.filter(|_| !is_loose).ok_or_else(|| {
             let is_time = !matches!(wanted, Type::Bool | Type::Uuid);
             let code = if is_time { SqlState::INVALID_TIME } else { SqlState::INVALID_TEXT };
             let text = String::from_utf8_lossy(&text);

@@ -4,7 +4,7 @@ use cortado_types::{Choice, MAX_SCALE, Type, number};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 
 use super::{Compiled, Compiler};
-use crate::call::{optional, whole_literal};
+use crate::call::{optional, text_literal, whole_literal};
 use crate::constant::Constant;
 use crate::error::CompileError;
 use crate::function::{FloatFunction, Function, Rounding};
@@ -57,10 +57,21 @@ impl Compiler<'_> {
             && self.ty(exponent) == Type::Int
             && self.program.has(Choice::Functions)
         {
-            return self.invoke("numeric_power", &[base, exponent]);
+            let power = self.invoke("numeric_power", &[base, exponent])?;
+            return Ok(self.unrounded(power));
         }
         let operands = [self.float(base)?, self.float(exponent)?];
         Ok(self.kernel("power", &operands))
+    }
+
+    /// A quotient as a `numeric`, if results show all their digits.
+    pub(super) fn unrounded(&mut self, node: NodeId) -> NodeId {
+        match self.ty(node) {
+            Type::Quotient(scale) if self.program.has(Choice::ExactResults) => {
+                self.call(Function::Relabel, Type::Numeric(scale), &[node], false)
+            }
+            _ => node,
+        }
     }
 
     /// Compiles `num_nulls(x, …)`, or else `num_nonnulls`.
@@ -100,6 +111,10 @@ impl Compiler<'_> {
     /// Compiles `round(x)`, `round(x, digits)` and the same with `trunc`.
     pub(crate) fn round(&mut self, name: &str, rounding: Rounding, args: &[&Expr]) -> Compiled {
         let ([value], [digits]) = optional(name, args)?;
+        // PostgreSQL takes a text for a float here, whose halves round to the even number.
+        let is_float = digits.is_none()
+            && text_literal(value).is_some()
+            && self.program.has(Choice::StrictCasts);
         let digits = match digits
             .filter(|digits| self.program.is_corrected() && whole_literal(digits).is_none())
         {
@@ -118,7 +133,7 @@ impl Compiler<'_> {
             None => digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?,
         };
         let node = self.numeric(name, value)?;
-        let node = self.divisible(node);
+        let node = if is_float { self.float(node)? } else { self.divisible(node) };
         match digits {
             Some(0)
                 if rounding == Rounding::Nearest

@@ -1,10 +1,11 @@
 //! Chooses what an operator between two values computes.
 
-use cortado_types::Choice;
+use cortado_types::{Choice, SqlState};
 use cortado_types::Type::{self, Array, Json};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler, conditions, rows};
+use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -80,6 +81,13 @@ impl Compiler<'_> {
             && both.map(|node| self.ty(node)) == [Type::Int; 2]
             && self.program.has(Choice::WholeDivision)
         {
+            if self.program.remarks.settings.refuses_division {
+                let message = format!(
+                    "{left} / {right} divides integers, which would drop the fraction. To keep it, write \
+                     ({left})::numeric / {right}; to drop it, div({left}, {right}), or SET integer_division = 'truncate'"
+                );
+                return Err(CompileError::coded(SqlState::AMBIGUOUS_FUNCTION, message));
+            }
             return Ok(self.call(Function::Quotient, Type::Int, &both, true));
         }
         self.arithmetic(op, l, r)

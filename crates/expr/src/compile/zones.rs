@@ -2,7 +2,7 @@
 
 use cortado_types::time_format::TimeFormat;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, Type};
+use cortado_types::{Choice, SqlState, Type};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::{Compiled, Compiler};
@@ -10,6 +10,9 @@ use crate::error::CompileError;
 use crate::function::Function;
 use crate::program::{NodeId, Op};
 use crate::remarks::Correction;
+
+/// The zones that PostgreSQL takes for fixed offsets.
+const AMBIGUOUS: [&str; 4] = ["CET", "EET", "MET", "WET"];
 
 impl Compiler<'_> {
     pub(crate) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
@@ -53,7 +56,16 @@ impl Compiler<'_> {
         if let Some(Cell::Text(name)) = self.program.literal(node)
             && !self.program.remarks.parameters.contains_key(&node)
         {
-            TimeFormat::Iso.zone(&String::from_utf8_lossy(name))?;
+            let name = String::from_utf8_lossy(name);
+            TimeFormat::Iso.zone(&name)?;
+            if self.program.has(Choice::StrictCasts)
+                && AMBIGUOUS.iter().any(|own| own.eq_ignore_ascii_case(&name))
+            {
+                let message = format!(
+                    "'{name}' is a zone with summer time, and also the name of its winter time; write a place, such as 'Europe/Berlin'"
+                );
+                return Err(CompileError::coded(SqlState::INVALID_ARGUMENT, message));
+            }
         }
         Ok(Some(node))
     }

@@ -125,6 +125,30 @@ fn single(cell: Cell<'_>, [from, to]: [Type; 2], zone: Option<&TimeZone>) -> Opt
     }
 }
 
+/// Turns the values of a cast into errors if their texts are only loosely of its type.
+pub(crate) fn refuse_loose(
+    column: &mut Column,
+    operand: Operand<'_>,
+    to: Type,
+    rows: usize,
+    texts: Texts<'_>,
+) {
+    for row in (0..rows).filter(|row| operand.state(*row) == VALUE) {
+        if !to.is_strictly(texts.get(operand.span(row))) {
+            column.states.resize(rows, VALUE);
+            column.states[row] = ERROR;
+        }
+    }
+}
+
+/// The integers that fit so many bits.
+pub(crate) fn narrow(operand: Operand<'_>, bits: u8, rows: usize) -> Column {
+    let limit = 1_i128 << bits.clamp(1, 64).saturating_sub(1);
+    checked(operand.states().to_vec(), rows, Type::Int, |row| {
+        Some(operand.number(row)).filter(|value| (-limit..limit).contains(value))
+    })
+}
+
 /// Turns the errors of a cast into nulls. Those of its operand stay.
 pub(crate) fn excuse(mut column: Column, operand: Operand<'_>) -> Column {
     for (row, state) in column.states.iter_mut().enumerate() {

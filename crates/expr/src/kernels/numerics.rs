@@ -42,13 +42,18 @@ fn numerics(
     Ok(column)
 }
 
-/// A result of the type `Numeric` is exact, and one of the type `Quotient` is rounded.
+/// A result of the type `Quotient` has 38 digits. One of the type `Numeric` is exact, or a quotient as PostgreSQL rounds it.
 pub(crate) fn calculate(
     op: Arithmetic,
     ty: Type,
     arguments: &Arguments<'_>,
     arena: &mut StringArena<'_>,
 ) -> Result<Column, Full> {
+    if let (Arithmetic::Divide, Type::Numeric(scale)) = (op, ty) {
+        return numerics(arguments, arena, |row| {
+            value(arguments, 0, row)?.divided_to(value(arguments, 1, row)?, scale)
+        });
+    }
     let f: fn(Numeric, Numeric) -> Option<Numeric> = match (op, ty) {
         (Arithmetic::Divide, _) => Numeric::divided,
         (Arithmetic::Remainder, _) => |l, r| Some(l.divided_whole(r)?.1),

@@ -56,10 +56,9 @@ function timeOf(column, words = []) {
 
 /** The `statements` that give a session the dialect and the `zone` of a view; nothing if these are the usual ones. */
 async function settingsOf({ name }, signal) {
-  const { warnings } = await sql(`SHOW CREATE VIEW ${relation(name)}`, signal);
-  const needs = (warning) => /^the statement needs (SET dialect = '\w+'; SET TIME ZONE '([^']+)')$/.exec(warning);
-  const [, statements, zone] = warnings.map(needs).find(Boolean) ?? [];
-  return { statements, zone };
+  const { rows: [[text]] } = await sql(`SHOW CREATE VIEW ${relation(name)}`, signal);
+  const [, statements] = /^((?:SET \w+ = '[^']+'; )*)/.exec(text);
+  return { statements: statements.slice(0, -2), zone: /TimeZone = '([^']+)'/.exec(statements)?.[1] };
 }
 
 /**

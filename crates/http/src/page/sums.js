@@ -71,12 +71,12 @@ export async function sumsOf(choice, signal) {
   const result = await sql({
     parameters,
     sql: `WITH "#rows" AS (SELECT *, ${marked} AS "#key", ${bar} AS "#bar" ${source}),
-      "#largest" AS (SELECT "#key" AS "#own" FROM "#rows" GROUP BY 1 ORDER BY abs(${value.of}) DESC LIMIT ${COLOURS}),
+      "#largest" AS (SELECT "#key" AS "#own" FROM "#rows" GROUP BY 1 ORDER BY abs(${value.of}) DESC NULLS LAST LIMIT ${COLOURS}),
       "#coloured" AS (SELECT *, coalesce("#own", 'others') AS "#colour" FROM "#rows" LEFT JOIN "#largest" ON "#key" = "#own"),
       "#listed" AS (SELECT ${keyText(listedKey(choice))} AS "#key", count(*) OVER () AS "#keys", ${sums} FROM "#rows" GROUP BY 1)
       SELECT grouping("#bar") AS "#part", "#colour", "#bar", 0 AS "#place", ${sums} FROM "#coloured"
       GROUP BY GROUPING SETS ((), ("#colour"), ("#bar"), ("#colour", "#bar"))
-      UNION ALL (SELECT 2, "#key", "#keys", row_number() OVER (ORDER BY abs("#${chosen}") DESC, "#key") AS "#place", ${names}
+      UNION ALL (SELECT 2, "#key", "#keys", row_number() OVER (ORDER BY abs("#${chosen}") DESC NULLS LAST, "#key") AS "#place", ${names}
       FROM "#listed" ORDER BY "#place" LIMIT ${LARGEST})
       ORDER BY 1 DESC, 4, 3`,
   }, signal);

@@ -80,15 +80,7 @@ impl Template {
             Work::Rows(target, _) => Some((&target.name, &target.given, 0)),
             Work::Reports(_) | Work::Load(..) => None,
         };
-        (
-            caller,
-            is_shape,
-            target,
-            signature,
-            &catalog.settings.zone,
-            catalog.settings.dialect as u8,
-        )
-            .hash(&mut hasher);
+        (caller, is_shape, target, signature, &catalog.settings).hash(&mut hasher);
         hasher.finish()
     }
 }

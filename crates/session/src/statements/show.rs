@@ -2,6 +2,7 @@
 
 pub(super) mod activity;
 pub(super) mod create;
+mod meaning;
 pub(super) mod grants;
 
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use cortado_engine::Type;
 use cortado_engine::postgres::{PgType, find, oid_named, oid_of, row_of};
-use cortado_engine::sql::{Declared, Generated, StoredColumn};
+use cortado_engine::sql::{Choice, Declared, Generated, StoredColumn};
 use cortado_protocol::catalog::NameId;
 
 use super::classes::table_row;
@@ -82,7 +82,7 @@ fn written_default(column: &StoredColumn) -> Option<String> {
     let text = column.constraints.default.as_ref()?;
     let inside = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
     Some(match (&*text.to_lowercase(), inside) {
-        _ if !column.constraints.settings.is_revised => text.clone(),
+        _ if !column.constraints.settings.has(Choice::Revised) => text.clone(),
         (truth @ ("true" | "false"), _) => truth.to_owned(),
         (_, Some(inside)) if !inside.replace("''", "").contains('\'') => {
             let brackets = if column.ty.element().is_some() { "[]" } else { "" };

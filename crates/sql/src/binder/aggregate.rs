@@ -8,7 +8,7 @@ use cortado_expr::{
     AggregateKind, Comparison, NodeId, Op, RowOrder, Selection, Statistic, row_fields,
 };
 use cortado_logical::{Bound, Frame, SortKey, WindowFunction};
-use cortado_types::{ColumnType, SqlState, Type};
+use cortado_types::{Choice, ColumnType, SqlState, Type};
 use sqlparser::ast::Expr;
 
 use self::lists::List;
@@ -161,10 +161,12 @@ impl Block<'_, '_> {
             return self.of_intervals(kind, value, call, over);
         }
         let mut value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
-        let kind = if kind == AggregateKind::Average && self.binder.is_corrected() {
-            AggregateKind::Quotient
-        } else {
-            kind
+        let kind = match kind {
+            AggregateKind::Average if self.binder.has(Choice::RoundedQuotients) => {
+                AggregateKind::Mean
+            }
+            AggregateKind::Average if self.binder.is_corrected() => AggregateKind::Quotient,
+            kind => kind,
         };
         match kind {
             AggregateKind::Min | AggregateKind::Max => {}

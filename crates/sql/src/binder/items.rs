@@ -42,7 +42,10 @@ impl<'b> Block<'b, '_> {
                 self.spelling(&parts[1], node)
             }
             _ if self.binder.has(Choice::ShortNames) => naming::short_name(expr),
-            _ => expr.to_string(),
+            // A call of `nextval` has got a hidden argument with its value.
+            _ => Some(expr.to_string())
+                .filter(|written| !written.contains('\0'))
+                .unwrap_or_else(|| naming::short_name(expr)),
         };
         fuel::spend(name.len());
         self.note_cast(expr, node);

@@ -112,7 +112,7 @@ impl Binder<'_> {
             let sums = aggregates.iter().filter(|(_, aggregate)| {
                 matches!(
                     aggregate.kind,
-                    AggregateKind::Sum | AggregateKind::Average | AggregateKind::Quotient
+                    AggregateKind::Sum | AggregateKind::Average | AggregateKind::Quotient | AggregateKind::Mean
                 )
             });
             let summed =

@@ -2,8 +2,8 @@
 
 use cortado_expr::CompileError;
 use cortado_expr::{AggregateKind, NodeId, Op};
-use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunction};
-use cortado_types::Type;
+use cortado_logical::{ColumnId, Frame, Relation, SortKey, Window, WindowCall, WindowFunction};
+use cortado_types::{Choice, Type};
 use sqlparser::ast::{Expr, Parens, SetExpr, SetOperator, SetQuantifier, Spanned, Values};
 
 use super::assignment::{carrier, is_assignable};
@@ -84,6 +84,23 @@ impl Binder<'_> {
             self.unified(columns, &mut rows).map_err(|why| mismatch(why, values.span()))?;
         let ids = columns.iter().map(|column| column.id).collect();
         Ok(Rows::new(Relation::Values { columns: ids, rows }, columns))
+    }
+
+    /// The rows of a list of `VALUES` in the order in which they stand, so that the first one with a key takes it. Any other rows stay.
+    pub(super) fn in_written_order(&mut self, mut all: Rows) -> Rows {
+        if let Relation::Values { columns, rows } = &mut all.relation
+            && rows.len() > 1
+            && all.order.is_empty()
+            && self.has(Choice::WrittenOrder)
+        {
+            let place = self.plan.scalars.declare("place", Type::Int);
+            columns.push(place);
+            for (at, row) in (0..).zip(rows) {
+                row.push(self.constant(at, Type::Int));
+            }
+            all.order.push(SortKey::ascending(place));
+        }
+        all
     }
 
     /// Gives the values of each column one type.

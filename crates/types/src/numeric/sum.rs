@@ -39,7 +39,7 @@ impl Sum {
     }
 
     /// Its value, if that is a numeric.
-    pub(super) fn exact(&self) -> Option<Numeric> {
+    pub fn exact(&self) -> Option<Numeric> {
         let Some(all) = self.all() else { return Some(self.short) };
         Numeric::parse(format!("{all}e-{SCALE}").as_bytes()).ok()
     }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Check, Choice, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query,
+    Check, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query,
     Settings, Shown, SqlState, StoredColumn, quoted, quoted_key,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
+use super::meaning::{needed, under};
 use crate::names::undefined;
 use crate::planner::pins::resolve_plain_view;
 use crate::planner::wanted::Wanted;
@@ -32,15 +33,7 @@ pub(crate) async fn show_create(
     let statement = match (shown, object) {
         (Shown::Table, Some(object)) if object.kind == ObjectKind::Table => {
             let table = run.txn.table(object.id, &Keys::NONE).await?;
-            let (settings, all) = (run.cx.env.variables.settings(), table.columns.iter());
-            for column in all.filter(|column| {
-                column.constraints.default.is_some()
-                    && !column.constraints.settings.is_set_like(&settings)
-            }) {
-                let (name, needed) = (&column.name, statements_of(&column.constraints.settings));
-                run.cx.note(&format!("the default of the column '{name}' was made after {needed}"));
-            }
-            note_check_settings(run.cx, &table.checks);
+            let settings = run.cx.env.variables.settings();
             let mut foreign = Vec::new();
             for key in &table.extras.foreign_keys {
                 let Some(parent) = run.txn.linked_table(key.table).await? else { continue };
@@ -91,7 +84,6 @@ async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Err
     let resolved = resolve_plain_view(run.txn, view.id).await?;
     let NamedQuery { mut text, columns, settings, .. } = resolved.query;
     run.cx.warn_all(&resolved.changes);
-    warn_of_settings(run.cx, &settings);
     let cx = StatementContext { settings: Some(&settings), ..run.cx };
     let (own, names): (Vec<_>, Vec<_>) =
         columns.iter().map(|(own, name)| (&**own, &**name)).unzip();
@@ -100,7 +92,8 @@ async fn plain_view_text(run: &mut Run<'_>, view: &Object) -> Result<String, Err
     if now.is_ok_and(|now| !columns_of(&now).iter().map(|(name, _)| name).eq(&own)) {
         text = format!("SELECT {} FROM ({text}) AS {}", list(own), quoted(&view.name));
     }
-    Ok(format!("CREATE VIEW {} ({}) AS {text}", quoted_key(&view.name), list(names)))
+    let text = format!("CREATE VIEW {} ({}) AS {text}", quoted_key(&view.name), list(names));
+    Ok(under(&settings, &run.cx.env.variables.settings(), text))
 }
 
 async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
@@ -110,19 +103,27 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     if schema.files.iter().any(|file| file.name != SchemaSet::COLUMNS_FILE) {
         run.cx.warn("the stream also has JSON Schemas, which no statement can give it");
     }
-    note_check_settings(run.cx, schema.columns.checks());
     let message = format!("only its TOML plan can make the stream '{name}' again");
     let refused = || Error::coded(SqlState::UNSUPPORTED, message);
     let (bare, is_in_schema) = (stream.listed.bare(), stream.is_in_schema);
     let text = statement_of(bare, &schema.text, &schema.columns).ok_or_else(refused)?;
-    Ok(Some(if is_in_schema { text.replacen(&quoted(bare), &quoted_key(bare), 1) } else { text }))
+    let text = if is_in_schema { text.replacen(&quoted(bare), &quoted_key(bare), 1) } else { text };
+    // Of a stream, only the checks depend on settings.
+    let Some((first, others)) = schema.columns.checks().split_first() else { return Ok(Some(text)) };
+    let session = run.cx.env.variables.settings();
+    for Check { name, condition, settings, .. } in others {
+        if needed(settings, &session, condition) != needed(&first.settings, &session, condition) {
+            let own = under(settings, &session, format!("… CHECK ({condition})"));
+            run.cx.warn(&format!("the constraint '{name}' was made with other settings: {own}"));
+        }
+    }
+    Ok(Some(under(&first.settings, &session, text)))
 }
 
 async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Error> {
     let (port, directory) = run.txn.streams().await?;
     let Some(named) = directory.view(name) else { return Ok(None) };
     let Some(open) = named.open(&*port).await? else { return Ok(None) };
-    warn_of_settings(run.cx, open.view.settings());
     let spec = named.options(&*port).await?;
     if spec.webhook.is_some() {
         let warning =
@@ -141,27 +142,8 @@ async fn view_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Erro
     options.extend(open.view.joined_tables().first().map(|_| (key.to_owned(), frozen.into())));
     let options = with_options(&options);
     let (name, query) = (quoted_key(&named.bare), open.view.query());
-    Ok(Some(format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}")))
-}
-
-fn warn_of_settings(cx: StatementContext<'_>, of_view: &Settings) {
-    if !of_view.is_set_like(&cx.env.variables.settings()) {
-        cx.warn(&format!("the statement needs {}", statements_of(of_view)));
-    }
-}
-
-fn note_check_settings(cx: StatementContext<'_>, checks: &[Check]) {
-    for check in
-        checks.iter().filter(|check| !check.settings.is_set_like(&cx.env.variables.settings()))
-    {
-        let (name, needed) = (&check.name, statements_of(&check.settings));
-        cx.note(&format!("the constraint '{name}' was made after {needed}"));
-    }
-}
-
-fn statements_of(Settings { dialect, zone, .. }: &Settings) -> String {
-    let (dialect, zone) = (format!("{dialect:?}").to_lowercase(), zone.as_deref().unwrap_or("UTC"));
-    format!("SET dialect = '{dialect}'; SET TIME ZONE '{zone}'")
+    let text = format!("CREATE MATERIALIZED VIEW {name}{options} AS {query}");
+    Ok(Some(under(open.view.settings(), &run.cx.env.variables.settings(), text)))
 }
 
 /// By their places, what follows the types of the columns that take numbers.
@@ -191,21 +173,33 @@ fn table_text(
     foreign_keys: Vec<String>,
     numbered: &BTreeMap<usize, String>,
 ) -> String {
+    let (name, mut later) = (quoted_key(&table.name), String::new());
+    // What needs settings of its own follows the table.
+    let mut is_apart = |own: &Settings, change: String| {
+        let is_apart = !needed(own, settings, &change).is_empty();
+        if is_apart {
+            later += &format!("; {}", under(own, settings, format!("ALTER TABLE {name} {change}")));
+        }
+        is_apart
+    };
     let column = |(at, column): (usize, &StoredColumn)| {
         let identity = numbered.get(&at).map_or("", String::as_str);
         let not_null = if column.constraints.not_null { " NOT NULL" } else { "" };
-        let default = column.constraints.default.as_ref();
+        let default = column.constraints.default.as_ref().filter(|value| {
+            let change = format!("ALTER COLUMN {} SET DEFAULT {value}", quoted(&column.name));
+            is_constant(value, column.ty) || !is_apart(&column.constraints.settings, change)
+        });
         let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
         let mut ty = column.type_name();
-        if column.ty.element().unwrap_or(column.ty) == Type::Timestamp
-            && settings.has(Choice::LocalTimestamp)
-        {
+        if column.ty.element().unwrap_or(column.ty) == Type::Timestamp {
             ty.insert_str("timestamp".len(), "tz");
         }
         format!("{} {ty}{identity}{not_null}{default}", quoted(&column.name))
     };
     let visible = table.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped());
-    let (mut items, mut later) = (Vec::from_iter(visible.map(column)), String::new());
+    let mut items = Vec::from_iter(visible.map(column));
+    let checks = table.checks.iter().filter(|check| !is_apart(&check.settings, format!("ADD {check}")));
+    let checks = Vec::from_iter(checks.map(Check::to_string));
     let named = table.extras.key_name.as_ref().map(|name| format!("CONSTRAINT {} ", quoted(name)));
     items.extend(
         (!table.key().is_empty())
@@ -218,22 +212,28 @@ fn table_text(
                 items.push(format!("CONSTRAINT {} UNIQUE ({columns})", quoted(&index.name)))
             }
             _ => {
-                later += &format!("; {}", index.statement(&quoted_key(&table.name), &table.columns))
+                later += &format!("; {}", index.statement(&name, &table.columns))
             }
         }
     }
-    items.extend(table.checks.iter().map(Check::to_string).chain(foreign_keys));
+    items.extend(checks.into_iter().chain(foreign_keys));
     let (kind, on_commit) = match table.temporary {
         None => ("", ""),
         Some(OnCommit::PreserveRows) => ("TEMPORARY ", ""),
         Some(OnCommit::DeleteRows) => ("TEMPORARY ", " ON COMMIT DELETE ROWS"),
         Some(OnCommit::Drop) => ("TEMPORARY ", " ON COMMIT DROP"),
     };
-    format!(
-        "CREATE {kind}TABLE {} ({}){on_commit}{later}",
-        quoted_key(&table.name),
-        items.join(", ")
-    )
+    format!("CREATE {kind}TABLE {name} ({}){on_commit}{later}", items.join(", "))
+}
+
+/// Whether a default means the same under all settings.
+fn is_constant(value: &str, ty: Type) -> bool {
+    let inside = value.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    match ty {
+        Type::Text => inside.is_some_and(|text| !text.contains('\'')),
+        Type::Bool => value.bytes().all(|byte| byte.is_ascii_alphabetic()),
+        _ => value.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'-' | b'.')),
+    }
 }
 
 fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {

@@ -1,7 +1,7 @@
 //! `ALTER TABLE`. Only a new key, check or type, and a new column with a default, write the rows again.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{
+use cortado_engine::sql::{Choice, 
     Assignment, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange,
     next_value_of, quoted, respelled,
 };
@@ -136,7 +136,7 @@ async fn apply_change(
             drop_column(run.cx, table, at)?;
         }
         TableChange::RenameColumn { column, to, is_quoted } => {
-            let keeps_case = *is_quoted || !run.cx.env.variables.settings().is_revised;
+            let keeps_case = *is_quoted || !run.cx.env.variables.settings().has(Choice::Revised);
             rename_column(
                 run.cx,
                 table,
@@ -149,7 +149,7 @@ async fn apply_change(
             table.name.clone_from(to);
         }
         TableChange::Rename(to) => {
-            if run.cx.env.variables.settings().is_revised {
+            if run.cx.env.variables.settings().has(Choice::Revised) {
                 table.extras.key_name = table.key_name();
             }
             table.name = claim_renamed(run, &table.object(), to).await?;

@@ -146,7 +146,7 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
     let keeps_order = insert.returning.is_some()
         && !insert.is_one_row
         && (is_by_index || !primary.is_empty())
-        && run.cx.env.variables.settings().is_revised;
+        && run.cx.env.variables.settings().has(Choice::Revised);
     if is_by_index || keeps_order || !table.extras.identities.is_empty() {
         let is_loose = is_by_index || keeps_order;
         let mut target = if is_loose { table.in_order() } else { table.clone() };
