@@ -39,7 +39,9 @@ def compare(cluster: Cluster, peer: duckdb.DuckDBPyConnection, queries: dict[int
         began = time.perf_counter()
         expected = peer.execute(query).fetchall()
         between = time.perf_counter()
-        done = subprocess.run(cluster.command("sql", f"\n{query}"), capture_output=True, text=True, check=False)
+        # The texts are DuckDB's, which keeps the fraction of integers' quotients, and sorts nulls last.
+        command = cluster.command("sql", f"\n{query}", "--dialect", "cortado")
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
         ours, theirs = time.perf_counter() - between, between - began
         wrong = f"failed: {' '.join(done.stderr.split())}" if done.returncode else difference(done.stdout, expected)
         totals, equal = [totals[0] + ours, totals[1] + theirs], equal + (wrong is None)

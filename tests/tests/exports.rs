@@ -33,6 +33,12 @@ fn rows_of(finished: Finished) -> (String, String) {
     (Vec::from_iter(finished.stdout.lines().skip(1)).join("|"), String::from_iter(warnings))
 }
 
+/// Checks that a query over the file `f` fails, and a part of its error.
+#[track_caller]
+fn refuses(text: &str, query: &str, told: &str) {
+    sql(&[("f", text)], query, &[]).exits(2, &[told]);
+}
+
 fn quiet(rows: &str) -> (String, String) {
     (rows.to_owned(), String::new())
 }
@@ -71,7 +77,7 @@ fn an_insert_says_what_it_changes_of_a_file() {
 }
 
 #[test]
-fn an_exponent_makes_floats_only_of_what_floats_hold() {
+fn an_exponent_makes_no_floats() {
     let sum = "SELECT sum(cost) FROM 'f'";
     assert_eq!(
         read("k,cost\na,4.7E-9\nb,9876543.2109876543\nc,-9876543.00\n", sum),
@@ -79,7 +85,7 @@ fn an_exponent_makes_floats_only_of_what_floats_hold() {
     );
     assert_eq!(
         read("k,cost\na,4.7E-9\nb,0.30000000000000004\n", "DESCRIBE 'f'"),
-        quiet("k,text|cost,double")
+        quiet("k,text|cost,\"decimal(38, 17)\"")
     );
     // The long value is in no sample.
     let filler = "some text that fills the line,1e-3\n".repeat(100_000);
@@ -107,12 +113,11 @@ fn a_total_is_named_wherever_it_stands() {
         ("a,3\nb,1\nc,2\n", None),
         ("Total SE,7\nStorage,10\nCompute,25\n", None),
     ] {
-        let (_, warnings) = read(&format!("service,cost\n{rows}"), "SELECT sum(cost) FROM 'f'");
-        let expected = label.map(|label| format!("the row '{label}' of f looks like a total"));
-        assert!(
-            expected.map_or(warnings.is_empty(), |told| warnings.contains(&told)),
-            "{rows}: {warnings}"
-        );
+        let (text, query) = (format!("service,cost\n{rows}"), "SELECT sum(cost) > 0 FROM 'f'");
+        match label {
+            Some(label) => refuses(&text, query, &format!("f: the row '{label}' looks like a total")),
+            None => assert_eq!(read(&text, query), quiet("true")),
+        }
     }
 }
 
@@ -132,9 +137,9 @@ fn a_name_means_one_column_in_all_files() {
         [("1.csv", lower), ("2.csv", both), ("3.csv", upper)],
         [("1.csv", lower), ("2.csv", upper), ("3.csv", both)],
     ] {
-        let (rows, warnings) = rows_of(sql(&files, query, &[]));
-        assert_eq!(rows, "db,,5|,web,10");
-        assert!(warnings.contains("only by its case, so it is called 'tag:Name_1'"), "{warnings}");
+        let finished = sql(&files, query, &[]);
+        assert!(finished.stderr.contains("is called 'tag:Name_1'"), "{}", finished.stderr);
+        assert_eq!(rows_of(finished), quiet("db,,5|,web,10"));
     }
 }
 
@@ -150,19 +155,16 @@ fn a_numbered_name_takes_no_other_spelling_from_its_column() {
 }
 
 #[test]
-fn dates_are_dates_or_say_that_they_are_texts() {
+fn dates_are_dates_or_in_doubt() {
     let account = "Tag;Betrag\n25.08.23;10,00\n14.02.24;20,00\n19.11.24;40,00\n";
-    let (rows, warnings) = read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'");
-    assert!(rows == "60.00" && warnings.contains("years of two digits"), "{rows} {warnings}");
+    assert_eq!(read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'"), quiet("60.00"));
     assert_eq!(read(account, "SELECT count(*) FROM 'f' WHERE Tag LIKE '%.24'").0, "2");
     assert_eq!(
         read("k,version\na,1.2.10\nb,10.11.12\n", "SELECT max(version) FROM 'f'"),
         quiet("10.11.12")
     );
-    let (rows, warnings) = read("k,version\na,01.02.03\n", "SELECT version FROM 'f'");
-    assert!(rows == "01.02.03" && warnings.contains("date(%d.%m.%y)"), "{rows} {warnings}");
-    let (_, warnings) = read("k,day\na,27-Jan-25\nb,03-Feb-25\n", "SELECT max(day) FROM 'f'");
-    assert!(warnings.contains("'day' is text, because it has dates such as"), "{warnings}");
+    refuses("k,version\na,01.02.03\n", "SELECT version FROM 'f'", "date(%d.%m.%y)");
+    refuses("k,day\na,Jan-25\nb,Feb-25\n", "SELECT max(day) FROM 'f'", "'day' has dates such as");
 }
 
 #[test]
@@ -175,8 +177,7 @@ fn another_column_shows_the_order_of_day_and_month() {
             "2025-09-11 00:00:00"
         );
     }
-    let (_, warnings) = read("a,b,day\n09/30/2025,30/09/2025,09/04/2025\n", "FROM 'f'");
-    assert!(warnings.contains("more than one order"), "{warnings}");
+    refuses("a,b,day\n09/30/2025,30/09/2025,09/04/2025\n", "FROM 'f'", "more than one order");
 }
 
 #[test]
@@ -194,18 +195,16 @@ fn long_numbers_in_strings_of_json_are_numbers() {
 }
 
 #[test]
-fn amounts_that_stay_texts_say_so() {
+fn amounts_that_stay_texts_are_in_doubt() {
     for (one, other, told) in [
-        ("\"900.00\"\t", "\"12,500.00\"\t", "--read trim=true"),
         ("900.00 CR", "12.50 DR", "has amounts such as"),
         ("0000900.00", "0000012.50", "--types 'amount=decimal'"),
     ] {
-        let (_, warnings) = read(&format!("k,amount,z\na,{one},x\nb,{other},x\n"), "FROM 'f'");
-        assert!(warnings.contains(told), "{one}: {warnings}");
+        refuses(&format!("k,amount,z\na,{one},x\nb,{other},x\n"), "FROM 'f'", told);
     }
     let padded = [("f", "k,amount,z\na,\"900.00\"\t,x\nb,\"12,500.00\"\t,x\n")];
     assert_eq!(
-        rows_of(sql(&padded, "SELECT max(amount) FROM 'f'", &["--read", "trim=true"])),
+        rows_of(sql(&padded, "SELECT max(amount) FROM 'f'", &[])),
         quiet("12500.00")
     );
 }
@@ -228,29 +227,33 @@ fn lines_about_an_account_are_no_header() {
     for above in [
         "Bank: 4410,Branch: 12,From: 2025-04-01,To: 2025-04-30\nAccount: 7788,Holder: Acme,EUR,\n,,,\n",
         "Bank: 4410,Branch: 12,From: 2025-04-01,To: 2025-04-30\n",
-        "account,holder,currency,from,to,balance\n7788,Acme,EUR,2025-04-01,2025-04-30,12.00\n\n",
         &"Account,7788\nHolder,Acme\nBalance,12.00\n".repeat(8),
     ] {
-        let (rows, warnings) = read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
-        assert_eq!(rows, "70.00", "{above}");
-        assert_eq!(warnings.contains("left out, but may be rows"), !above.contains(':'), "{above}");
+        assert_eq!(read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'"), quiet("70.00"), "{above}");
     }
-    let summary = "Description,,Amount\nStart,,1.00\nCredits,,2.00\nDebits,,3.00\nEnd,,0.00\n\n";
-    assert_eq!(read(&format!("{summary}{table}"), "SELECT sum(debit) FROM 'f'").0, "70.00");
+    for (above, option) in [
+        ("account,holder,currency,from,to,balance\n7788,Acme,EUR,2025-04-01,2025-04-30,12.00\n\n", "skip=3"),
+        ("Description,,Amount\nStart,,1.00\nCredits,,2.00\nDebits,,3.00\nEnd,,0.00\n\n", "skip=6"),
+    ] {
+        let (text, query) = (format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
+        refuses(&text, query, &format!("--read {option} leaves them out"));
+        assert_eq!(rows_of(sql(&[("f", &text)], query, &["--read", option])), quiet("70.00"));
+    }
     assert_eq!(
         read("Account:,123\nPeriod:,Jan\n\nday,text,debit\n", "SELECT count(debit) FROM 'f'").0,
         "0"
     );
     for above in ["account,currency,holder\n123,USD,Acme\n", "Konto,DE123,,\nVon,01.01.2025,bis,\n"]
     {
-        let (_, warnings) = read(&format!("{above}{table}"), "FROM 'f'");
-        assert!(warnings.contains("--read skip=2 reads from there"), "{above}: {warnings}");
+        refuses(&format!("{above}{table}"), "FROM 'f'", "--read skip=2 reads from there");
     }
     // A table is no preamble, whatever follows it.
     let text = format!(
         "{table}2025-04-03,r3,fee,1.00\n\nkind,count,debit,credit,balance\nall,3,71.00,0,1\n"
     );
-    assert_eq!(read(&text, "SELECT sum(debit) FROM 'f'").0, "71.00");
+    assert_ne!(sql(&[("f", &text)], "SELECT sum(debit) FROM 'f'", &[]).code, Some(0));
+    let options = ["--read", "skip = 0", "--read", "footer = 2"];
+    assert_eq!(rows_of(sql(&[("f", &text)], "SELECT sum(debit) FROM 'f'", &options)), quiet("71.00"));
 }
 
 #[test]
@@ -281,6 +284,20 @@ fn logs_are_read_by_their_directives_or_name_the_options() {
     assert!(told.contains("--read 'delimiter= ' --read header=false"), "{told}");
     let options = ["--read", "delimiter= ", "--read", "header=false"];
     assert_eq!(rows_of(sql(&log, "SELECT sum(column7) FROM 'f'", &options)).0, "2700");
+}
+
+#[test]
+fn each_export_reads_back_equal() {
+    let query = "SELECT n, n * 0.15 / 7 AS cost, n * 1e-9::float8 AS tiny, timestamptz '2025-11-01 00:30:00.25+01' AS instant,
+                        timestamp '2025-11-01 00:30' AS clock FROM generate_series(683, 690) AS n";
+    for format in ["csv", "ndjson", "parquet"] {
+        // In another zone, an instant and a local time tell whether they were taken for each other.
+        let statements = format!(
+            "COPY ({query}) TO 'OUT/o.{format}'; SET TIME ZONE 'Asia/Tokyo';
+             SELECT count(*) FROM 'o.{format}' JOIN ({query}) AS own USING (n, cost, tiny, instant, clock)"
+        );
+        assert_eq!(rows_of(sql(&[], &statements, &[])), quiet("8"), "{format}");
+    }
 }
 
 #[test]

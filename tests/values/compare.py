@@ -14,7 +14,7 @@ import grammar
 
 # So many expressions share a query of Cortado, and one of so many cases is an insert.
 BATCH = 25
-# A quotient is printed with fewer digits than it has. PostgreSQL's is a float behind floor() of an integer.
+# A quotient is a float in DuckDB. PostgreSQL's is a float behind floor() of an integer.
 CASTS = {"numeric": "float8", "double precision": "float8", "timestamp with time zone": "timestamp"}
 
 

@@ -64,8 +64,9 @@ def answering(connection, refusal):
 
 def cortado(program):
     def rows(*statements):
+        script = "; ".join(["SET integer_division = 'truncate'", *statements])
         with tempfile.TemporaryDirectory() as home:
-            command = [os.path.abspath(program), "sql", "--format", "ndjson", "; ".join(statements)]
+            command = [os.path.abspath(program), "sql", "--format", "ndjson", script]
             run = subprocess.run(command, cwd=home, env={"HOME": home}, capture_output=True, text=True)
         assert run.returncode in (0, 1, 2) and "panicked" not in run.stderr, (statements, run.stderr)
         lines = [line for line in run.stdout.splitlines() if line.startswith("{")]

@@ -10,11 +10,11 @@ mod sql;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
+use cortado_engine::MaxRejects;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use cortado_protocol::{JobId, NodeId};
 
 use super::read_options::ReadOption;
-use super::rejects::MaxRejects;
 use crate::Error;
 use crate::generate::coffee::Month;
 
@@ -370,7 +370,7 @@ pub(super) enum ReportFormat {
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct RejectArguments {
     /// Fail (exit code 1) if more rows are rejected: a number, or a share such as 0.5%. The reports
-    /// are written all the same. Without it only a table of which nothing was accepted fails
+    /// are written all the same. By default the plan's max_rejects, or else 0
     #[arg(long, value_name = "N|N%")]
     pub(super) max_rejects: Option<MaxRejects>,
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use cortado_engine::MaxRejects;
 use cortado_report::{escaped_inline, text_of};
 use cortado_session::lock;
 use serde_json::json;
@@ -12,7 +13,6 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::args::PublishArguments;
 use super::output::{self, Output, grouped};
 use super::publish_input::{Origin, convert};
-use super::rejects::MaxRejects;
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
 use crate::publish::outcome::{Run, TooLate};
@@ -118,7 +118,7 @@ pub(super) async fn run(
         return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
     }
     let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
-    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types)).transpose()?;
+    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types, arguments.max_rejects)).transpose()?;
     let job = stream::find(&cluster, &arguments.stream.stream).await?;
     let (plan, mut converted) = (history::plan(&cluster, job).await?, None);
     let source = match origin {

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use cortado_engine::MaxRejects;
 use cortado_engine::{Compression, Format};
 use cortado_protocol::JobId;
 use cortado_stream::StreamPlan;
@@ -49,6 +50,7 @@ impl Origin {
         from: PathBuf,
         read: &[String],
         types: Vec<(String, String)>,
+        max_rejects: MaxRejects,
     ) -> Result<Self, Error> {
         let readings = read.iter().map(|option| option.parse::<ReadOption>().map(Reading::from));
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
@@ -66,7 +68,7 @@ impl Origin {
         let pattern = from.into_os_string().into_string().map_err(|name| {
             Error::BadInput(format!("{}: the name is not UTF-8; rename the file", name.display()))
         })?;
-        Ok(Self::Table(pattern, Options { types, read: readings, ..Options::default() }))
+        Ok(Self::Table(pattern, Options { types, read: readings, max_rejects, ..Options::default() }))
     }
 }
 

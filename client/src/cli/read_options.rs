@@ -30,6 +30,9 @@ impl FromStr for ReadOption {
                 "'{text}': expected KEY=VALUE or TABLE.KEY=VALUE, such as delimiter=;"
             ))
         })?;
+        // Messages also spell an option as a plan does. A blank may be a value, too.
+        let value = if name.ends_with(' ') { value.trim_start() } else { value };
+        let name = name.trim();
         let (table, key) = match name.rsplit_once('.') {
             Some((table, key)) => (Some(table.to_owned()), key),
             None => (None, name),

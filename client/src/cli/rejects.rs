@@ -1,48 +1,9 @@
 //! The limit of rejected rows: `--max-rejects`.
 
-use std::str::FromStr;
-
-use cortado_engine::{Misspelled, Receipt};
+use cortado_engine::{MaxRejects, Misspelled, Receipt};
 use cortado_protocol::JobId;
 
 use crate::Error;
-
-/// Most rejected rows: `100`, or a share of all rows such as `0.5%`.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum MaxRejects {
-    /// A number of rows.
-    Rows(u64),
-    /// A share in percent.
-    Percent(f64),
-}
-
-impl MaxRejects {
-    /// Whether so many of these rows may be rejected.
-    pub(super) fn allows(self, rejected: u64, rows: u64) -> bool {
-        match self {
-            Self::Rows(most) => rejected <= most,
-            Self::Percent(percent) => rejected as f64 * 100.0 <= percent * rows as f64,
-        }
-    }
-}
-
-impl FromStr for MaxRejects {
-    type Err = Error;
-
-    fn from_str(text: &str) -> Result<Self, Error> {
-        let expected = || {
-            Error::BadInput(format!("'{text}': expected a number of rows, or a share such as 0.5%"))
-        };
-        match text.strip_suffix('%') {
-            Some(share) => {
-                let percent: f64 = share.parse().map_err(|_| expected())?;
-                let sensible = (0.0..=100.0).contains(&percent);
-                if sensible { Ok(Self::Percent(percent)) } else { Err(expected()) }
-            }
-            None => text.parse().map(Self::Rows).map_err(|_| expected()),
-        }
-    }
-}
 
 /// The text behind the receipt's sentence if rows were rejected, by tables or by queries, or if lines were no
 /// data; empty otherwise.
@@ -75,29 +36,33 @@ pub(super) fn hint(receipt: &Receipt, job: JobId) -> String {
     left_out + &hint
 }
 
-/// Checks that the rejected rows are within the limit. Without a limit, each table that is not
-/// empty must have an accepted row, and each query must compute one of the rows that it takes.
-pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) -> Result<(), Error> {
-    let sum = |count: fn(&cortado_engine::TableReceipt) -> u64| -> u64 {
-        receipt.tables.iter().map(count).fold(0, u64::saturating_add)
-    };
-    let (rows, rejected) = (sum(|table| table.rows_in), sum(|table| table.rows_rejected));
-    let too_many = |limit: &str| {
-        Err(Error::Ended(format!(
-            "{rejected} of {rows} rows were rejected, more than {limit} (--max-rejects); see them \
-             with: cortado rejects {job}"
-        )))
-    };
-    match limit {
-        Some(limit) if limit.allows(rejected, rows) => Ok(()),
-        Some(MaxRejects::Rows(most)) => too_many(&most.to_string()),
-        Some(MaxRejects::Percent(most)) => too_many(&format!("{most}%")),
-        None => {
+/// Checks that the rejected rows are within the limit that the user has `given`, or else within that of the plan, by default 0.
+/// Unless one is given, each table that is not empty must have an accepted row, and each query must compute one of the rows
+/// that it takes.
+pub(super) fn check(
+    receipt: &Receipt,
+    (given, of_plan): (Option<MaxRejects>, Option<MaxRejects>),
+    job: JobId,
+) -> Result<(), Error> {
+    if given.is_none() {
+        check_tables(receipt, job)?;
+        check_queries(receipt, job)?;
+    }
+    let limit = given.or(of_plan).unwrap_or_default();
+    let mut queries = receipt.queries.iter();
+    let short = queries.find(|query| !limit.allows(query.rows_rejected, query.rows_in));
+    let why = limit.exceeded(receipt).or_else(|| {
+        short.map(|query| format!("{} lacks {} rows that can't be computed, more than {limit} (--max-rejects)", query.output, query.rows_rejected))
+    });
+    why.map_or(Ok(()), |why| Err(Error::Ended(format!("{why}; see them with: cortado rejects {job}"))))
+}
+
+fn check_tables(receipt: &Receipt, job: JobId) -> Result<(), Error> {
             let lost = |table: &&cortado_engine::TableReceipt| {
                 table.rows_in > 0 && table.rows_accepted == 0
             };
             let Some(table) = receipt.tables.iter().find(lost) else {
-                return check_queries(receipt, job);
+                return Ok(());
             };
             let most = table.rejected.iter().max_by_key(|reason| reason.rows);
             let why = most.map_or("", |reason| reason.reason.as_str());
@@ -112,8 +77,6 @@ pub(super) fn check(receipt: &Receipt, limit: Option<MaxRejects>, job: JobId) ->
                  cortado rejects {job}. --max-rejects 100% allows it",
                 table.name, table.rows_in
             )))
-        }
-    }
 }
 
 fn check_queries(receipt: &Receipt, job: JobId) -> Result<(), Error> {
@@ -169,7 +132,7 @@ mod tests {
     fn more_rejected_rows_than_the_limit_are_an_error_with_the_command_that_shows_them() {
         let receipt = receipt(&[(90, 2), (10, 1)], 0);
         for (limit, is_error) in [("2", true), ("3", false), ("2.9%", true), ("3%", false)] {
-            let result = check(&receipt, limit.parse().ok(), JobId(7));
+            let result = check(&receipt, (limit.parse().ok(), None), JobId(7));
             assert_eq!(result.is_err(), is_error, "{limit}");
             if let Err(error) = result {
                 let text = error.to_string();
@@ -182,14 +145,27 @@ mod tests {
 
     #[test]
     fn a_table_of_which_nothing_was_accepted_is_an_error_unless_that_is_allowed() {
-        assert!(check(&receipt(&[(9, 8), (0, 0)], 0), None, JobId(7)).is_ok());
+        let cleans = (None, Some(MaxRejects::Percent(100.0)));
+        assert!(check(&receipt(&[(9, 8), (0, 0)], 0), cleans, JobId(7)).is_ok());
         let nothing = receipt(&[(9, 0), (5, 5)], 0);
-        let text = check(&nothing, None, JobId(7)).unwrap_err().to_string();
+        let text = check(&nothing, cleans, JobId(7)).unwrap_err().to_string();
         assert!(
             text.starts_with("table t1: all 5 rows were rejected, most of them because of at:")
         );
         assert!(text.contains("may name its `format`"), "{text}");
-        assert!(check(&nothing, "100%".parse().ok(), JobId(7)).is_ok());
+        assert!(check(&nothing, ("100%".parse().ok(), None), JobId(7)).is_ok());
+    }
+
+    #[test]
+    fn one_rejected_row_is_too_many_unless_the_user_or_the_plan_says_otherwise() {
+        let one = Some(MaxRejects::Rows(1));
+        for short in [receipt(&[(9, 1)], 0), receipt(&[(9, 0)], 1)] {
+            let text = check(&short, (None, None), JobId(7)).unwrap_err().to_string();
+            assert!(text.contains("more than 0 (--max-rejects)"), "{text}");
+            assert!(check(&short, (one, None), JobId(7)).is_ok());
+            assert!(check(&short, (None, one), JobId(7)).is_ok());
+            assert!(check(&short, (Some(MaxRejects::Rows(0)), one), JobId(7)).is_err());
+        }
     }
 
     #[test]

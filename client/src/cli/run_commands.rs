@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use cortado_engine::MaxRejects;
 use cortado_dataset::Depth;
 use cortado_engine::Plan;
 use cortado_engine::sql::SqlState;
@@ -18,7 +19,7 @@ use super::destination::Destination;
 use super::output::{self, Output, quoted};
 use super::progress_bar::ProgressBar;
 use super::read_options::{ReadOption, overrule};
-use super::rejects::{self, MaxRejects};
+use super::rejects;
 use super::results::finish;
 use super::signals;
 use super::signals::Signals;
@@ -97,7 +98,7 @@ async fn attempt(
         .is_some_and(|extension| extension.eq_ignore_ascii_case("sql"))
     {
         let Planned { prepared, tables, root, staging } =
-            plan_sql(&cluster, &plan, &rest.data, (read, types), (depth, job)).await?;
+            plan_sql(&cluster, &plan, &rest.data, (read, types, max_rejects), (depth, job)).await?;
         (rest.data, staged) = (root, staging);
         (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
     } else if types.is_empty() {
@@ -127,7 +128,7 @@ async fn plan_sql(
     cluster: &Arc<Cluster>,
     path: &str,
     data: &Path,
-    (read, types): (Vec<ReadOption>, Vec<Types>),
+    (read, types, max_rejects): (Vec<ReadOption>, Vec<Types>, Option<MaxRejects>),
     (depth, job): (Depth, Option<JobId>),
 ) -> Result<Planned, Error> {
     if Spool::is_meant(data) {
@@ -139,6 +140,7 @@ async fn plan_sql(
         data: data.to_owned(),
         types: types.into_iter().flat_map(|types| types.pairs).collect(),
         read: read.into_iter().map(Into::into).collect(),
+        max_rejects: max_rejects.unwrap_or_default(),
         ..Options::default()
     };
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
@@ -332,7 +334,8 @@ async fn go_on(
     progress.finish();
     rest.done.store(true, Ordering::Relaxed);
     if spec.job.is_writer() {
-        let mut session = session_on(Arc::clone(cluster), Options::default());
+        let max_rejects = rest.max_rejects.unwrap_or_default();
+        let mut session = session_on(Arc::clone(cluster), Options { max_rejects, ..Options::default() });
         if let Answer::Created { table, rows } | Answer::Inserted { table, rows } =
             session.resume(spec.job, &SqlProgress::new()).await?
         {
@@ -346,7 +349,8 @@ async fn go_on(
             spec.job
         ));
     }
-    rejects::check(&finished?, rest.max_rejects, spec.job)
+    let of_plan = Plan::parse(&spec.plan_toml).ok().and_then(|plan| plan.max_rejects());
+    rejects::check(&finished?, (rest.max_rejects, of_plan), spec.job)
 }
 
 /// Ends the work, but not the job, when the user or the system interrupts it. Prints how to

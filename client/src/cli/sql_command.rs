@@ -40,6 +40,7 @@ pub(super) async fn run(
         data,
         types,
         read,
+        max_rejects,
         detach,
         no_keep,
         idempotency_key,
@@ -75,6 +76,7 @@ pub(super) async fn run(
         data: data.clone(),
         types: types.into_iter().flat_map(|types| types.pairs).collect(),
         read: read.into_iter().map(Into::into).collect(),
+        max_rejects,
         detach,
         ..Options::default()
     };
@@ -165,7 +167,6 @@ impl Command {
                     return Err(interrupted("what was written so far stays"));
                 }
             }
-            progress.check()?;
         }
         Ok(())
     }

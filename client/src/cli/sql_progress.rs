@@ -1,16 +1,15 @@
 //! Prints the steps of SQL statements to standard error.
 
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use cortado_engine::Receipt;
 use cortado_protocol::JobId;
 use cortado_protocol::job::JobState;
-use cortado_session::{Event, Listener, check_accepted, lock};
+use cortado_session::{Event, Listener};
 
 use super::output::{self, bytes, grouped, quoted};
 use super::progress_bar::ProgressBar;
-use crate::{Error, Observer, Progress};
+use crate::{Observer, Progress};
 
 /// Jobs that are shorter show no progress.
 const QUIET: Duration = Duration::from_millis(400);
@@ -19,13 +18,11 @@ const QUIET: Duration = Duration::from_millis(400);
 pub(super) struct SqlProgress {
     bar: ProgressBar,
     began: Instant,
-    /// Why the statement counts as failed although its job is done.
-    failure: Mutex<Option<Error>>,
 }
 
 impl SqlProgress {
     pub(super) fn new() -> Self {
-        Self { bar: ProgressBar::after(QUIET), began: Instant::now(), failure: Mutex::default() }
+        Self { bar: ProgressBar::after(QUIET), began: Instant::now() }
     }
 
     /// Removes the bar.
@@ -33,15 +30,7 @@ impl SqlProgress {
         self.bar.finish();
     }
 
-    /// Checks that each pattern that has rows has an accepted one.
-    pub(super) fn check(self) -> Result<(), Error> {
-        lock(&self.failure).take().map_or(Ok(()), Err)
-    }
-
     fn done(&self, job: Option<JobId>, receipt: &Receipt) {
-        if let Err(error) = check_accepted(receipt) {
-            *lock(&self.failure) = Some(error.into());
-        }
         // A receipt counts the input, and a query such as `VALUES (1)` has none.
         if receipt.tables.is_empty() && receipt.cuts.is_empty() {
             return;

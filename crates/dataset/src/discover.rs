@@ -1,8 +1,10 @@
 //! Finds everything about a file pattern for which there is no plan: how its files are written, their columns, the
 //! types of these, and about how many rows there are. [`crate::sniff()`] finds the format and the dialect.
 //!
-//! Invariant: a guessed type holds every value that was seen, unchanged. In doubt a column is text.
+//! Invariant: a guessed type holds every value that was seen, unchanged. In doubt a column is text, and a statement that
+//! depends on its values fails.
 
+mod alone;
 mod columns;
 mod depth;
 mod excerpt;
@@ -20,7 +22,7 @@ mod witnesses;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cortado_engine::sql::{FileRemarks, FileTable};
+use cortado_engine::sql::{Doubt, Doubted, FileRemarks, FileTable};
 use cortado_engine::{Conversion, Format, Renamed, TableSchema};
 use cortado_protocol::Rules;
 use cortado_protocol::job::FileSpec;
@@ -39,7 +41,7 @@ use crate::sniff::sample::Findings;
 use crate::source::Source;
 
 /// The conversion for which files are described. A job must read them with it.
-pub const CONVERSION: Conversion = Conversion::V2;
+pub const CONVERSION: Conversion = Conversion::V3;
 
 /// What the files of a pattern are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,7 +50,7 @@ pub struct Discovered {
     pub table: FileTable,
     /// A line that says what they are taken for.
     pub note: String,
-    /// What may be meant otherwise than it is read. Each sentence names the option that decides.
+    /// What changes no amount, and is still worth a look.
     pub warnings: Vec<String>,
     /// Whether some rows were not seen. These may have other keys, or values that contradict a type.
     #[serde(default)]
@@ -120,17 +122,17 @@ fn complete(
     };
     contents.columns.add_folders(names);
     if contents.columns.all().is_empty() {
-        let (name, warnings) = (&table.name, found.warnings.join("; "));
-        let why = if warnings.is_empty() { "the files are empty" } else { &warnings };
+        let (name, doubt) = (&table.name, found.doubts.first());
+        let why = doubt.map_or("the files are empty", |doubt| &doubt.message);
         return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
     }
-    let remarks = match guess::types(&mut table, &contents, &given, &mut found) {
+    let mut remarks = match guess::types(&mut table, &contents, (&given, names), &mut found) {
         Ok(Guess { columns, codes, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
             let currencies =
                 contents.columns.all().iter().filter(|column| lookalikes::has_currencies(column));
             let currencies = currencies.map(|column| column.name.clone()).collect();
             described.columns = columns;
-            FileRemarks { codes, currencies, structs: contents.structs }
+            FileRemarks { codes, currencies, structs: contents.structs, doubts: Vec::new() }
         }
         Err(error) if contents.is_whole => return Err(error),
         _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
@@ -155,6 +157,9 @@ fn complete(
     found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
     let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
+    let is_open = |doubt: &Doubt| !matches!(&doubt.about, Doubted::Renamed(name, _) if given.of(name).is_some());
+    let doubts = found.doubts.into_iter().filter(is_open);
+    remarks.doubts.extend(doubts.map(|doubt| Doubt::new(doubt.about, without_plan(&doubt.message))));
     Ok(Discovered {
         table: described,
         is_sample: !contents.is_whole,
@@ -172,7 +177,7 @@ fn of_parquet(
     found: &mut Findings,
 ) -> Result<Contents, Error> {
     let mut contents = Contents::of(Columns::default());
-    let (mut left_out, mut structs) = (BTreeSet::new(), BTreeSet::new());
+    let mut structs = BTreeSet::new();
     for name in names {
         let schema = Source::parquet_schema(root, name)?;
         let header: Vec<_> = schema.columns.iter().map(|(name, ..)| name.clone()).collect();
@@ -186,12 +191,13 @@ fn of_parquet(
         }
         contents.headers.push(FileSpec { name: name.clone(), bytes: 0, header: header.into() });
         contents.rows = contents.rows.saturating_add(schema.rows);
-        left_out.extend(schema.left_out);
+        let problem = schema.left_out.first().filter(|_| found.doubts.is_empty());
+        let doubt = problem.map(|problem| format!("{name}: {problem}; name the other columns"));
+        doubt.into_iter().for_each(|message| found.doubt(Doubted::Wildcard, message));
         structs.extend(schema.structs);
     }
     let is_free = |name: &String| contents.columns.all().iter().all(|column| column.name != *name);
     contents.structs = structs.into_iter().filter(is_free).collect();
-    found.warnings.extend(left_out.iter().map(|problem| format!("left out: {problem}")));
     Ok(contents)
 }
 

@@ -36,13 +36,13 @@ pub(super) fn problem(part: &[u8], offset: u64, line: u64) -> Option<String> {
         return None;
     }
     let line = line + memchr::memchr_iter(b'\n', &part[..at]).count() as u64;
-    Some(format!(
-        "line {line}: byte {} (0x{:02x}) is not UTF-8. Say the encoding of the table in the plan: \
-         encoding = \"windows-1252\" (Western Europe, also called latin1), \"utf-16le\", \"shift_jis\", … \
-         With encoding = \"utf-8\" only the rows with such bytes are rejected",
-        offset + at as u64 + 1,
-        part[at],
-    ))
+    let advice = match part[..at].is_ascii() {
+        true => {
+            "Name the encoding, as in --read encoding=windows-1252 (Western Europe, also called latin1), utf-16le or shift_jis"
+        }
+        false => "The text before it is UTF-8 beyond ASCII, so the file may have two encodings; split or fix it",
+    };
+    Some(format!("line {line}: byte {} (0x{:02x}) is not UTF-8. {advice}", offset + at as u64 + 1, part[at]))
 }
 
 /// Checks the first bytes of a file; `whole` says that they are all.
@@ -59,8 +59,7 @@ pub(super) fn check_sample(path: &Path, sample: &[u8], whole: bool) -> Result<()
         let first = sample.iter().position(|byte| *byte == 0).unwrap_or(0);
         let name = if first % 2 == 1 { "utf-16le" } else { "utf-16be" };
         let problem = format!(
-            "this looks like UTF-16 without a byte-order mark; if it is, say encoding = \"{name}\" in \
-             the plan"
+            "this looks like UTF-16 without a byte-order mark; if it is, say --read encoding={name}"
         );
         return Err(Error::in_file(path, problem));
     }

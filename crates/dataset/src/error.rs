@@ -63,10 +63,20 @@ impl Error {
 #[error("{0}")]
 pub(crate) struct Unreadable(pub(crate) String);
 
-/// Why the values of a column get no other type than text: a clause whose subject is the column.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct Untyped(pub(crate) String);
+/// Why the values of a column get no other type than text.
+#[derive(Clone, Debug)]
+pub(crate) struct Untyped {
+    /// A value that shows it, or a part of one.
+    pub(crate) example: Vec<u8>,
+    /// A clause whose subject is the column.
+    pub(crate) why: String,
+}
+
+impl Untyped {
+    pub(crate) fn new(example: &[u8], why: impl Into<String>) -> Self {
+        Self { example: example.to_vec(), why: why.into() }
+    }
+}
 
 /// An error of a reader about the content of its file.
 pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {

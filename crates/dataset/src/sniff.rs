@@ -18,8 +18,9 @@ mod units;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use cortado_engine::sql::Doubted;
 use cortado_engine::{Compression, Format, Plan, TableSchema};
-use encoding_rs::{Encoding, UTF_8};
+use encoding_rs::UTF_8;
 
 use self::sample::{Findings, Sample};
 use super::encoding;
@@ -41,7 +42,7 @@ pub struct Sniffed {
     pub options: String,
     /// A line that says what the files are taken for.
     pub note: String,
-    /// What may be meant otherwise than it is read. Each sentence names the key that decides.
+    /// What changes no amount, and is still worth a look.
     pub warnings: Vec<String>,
 }
 
@@ -73,7 +74,13 @@ pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
     // The tables that are taken for the same, in the order of the first of them.
     let mut told: BTreeMap<(&str, String), Vec<&str>> = BTreeMap::new();
     for table in plan.tables() {
-        let (format, Findings { keys, words, warnings }) = of_table(root, table.clone())?;
+        let (format, Findings { keys, words, warnings, doubts }) = of_table(root, table.clone())?;
+        // A plan reads all its columns.
+        let is_read = |name: &String| table.columns.iter().any(|column| column.is_called(name));
+        let mut doubts = doubts.into_iter();
+        if let Some(doubt) = doubts.find(|doubt| !matches!(&doubt.about, Doubted::Renamed(_, other) if is_read(other))) {
+            return Err(Error::BadInput(format!("table {}: {}", table.name, doubt.message)));
+        }
         if !keys.is_empty() {
             let lines: String =
                 keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
@@ -145,8 +152,8 @@ impl Look {
     ) -> &'static str {
         let (Self { listing, samples }, format) = (self, table.files.format.unwrap_or_default());
         if format == Format::Csv {
-            found.warnings.extend(total::warnings(table, samples));
-            found.warnings.extend(start::marked_rows(table, samples));
+            let rows = [total::find(table, samples), start::marked_rows(table, samples)];
+            rows.into_iter().flatten().for_each(|message| found.doubt(Doubted::Rows, message));
         }
         columns::of_headers(table, headers, found);
         if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
@@ -157,7 +164,7 @@ impl Look {
         }
         if !listing.folders.is_empty() {
             let advice = listing.advice_on_folders(&table.pattern);
-            found.warnings.push(format!("not all is read; {advice}"));
+            found.doubt(Doubted::Rows, format!("the pattern matches folders, but not their files; {advice}. An ending such as *.csv leaves them out"));
         }
         let is_workbook = !samples.is_empty() && samples.iter().all(|sample| sample.is_sheet);
         if is_workbook { "Excel" } else { format.name() }
@@ -175,9 +182,6 @@ struct Files {
 impl Files {
     fn look(root: &Path, schema: &TableSchema, names: &[String]) -> Result<Self, Error> {
         let (mut samples, mut kinds, mut budget) = (Vec::new(), BTreeSet::new(), TAIL_BYTES);
-        let label = schema.files.encoding.as_deref();
-        let said = label.and_then(|label| Encoding::for_label(label.as_bytes()));
-        let mut in_utf8 = Vec::new();
         // The format of the first file that is not empty.
         let mut first: Option<(&str, Format)> = None;
         for name in names.iter().take(MOST_FILES) {
@@ -202,18 +206,13 @@ impl Files {
             if encoding::is_checked(&schema.files) {
                 encoding::check_sample(&path, text, whole)?;
             }
-            if said.is_some_and(|said| said != UTF_8) && source.kind.encoding == UTF_8 && !is_sheet
-            {
-                in_utf8.push(name);
-            }
             kinds.extend(kind_words(&source.kind));
             let text = text.to_vec();
-            // The last row serves only the warning about a total, which `footer` ends.
+            // The last row serves only the doubt about a total, which `footer` ends.
             let needs_tail = format == Some(Format::Csv) && schema.files.footer.is_none();
             let tail = needs_tail.then(|| source.tail(&mut budget)).flatten();
             samples.push(Sample { name: name.clone(), text, whole, tail, is_sheet });
         }
-        kinds.extend((!in_utf8.is_empty()).then(|| format!("UTF-8 in {}", some_of(in_utf8))));
         let format = first.map_or(schema.files.format.unwrap_or_default(), |(_, format)| format);
         Ok(Self { format, samples, kinds })
     }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use cortado_engine::{Compression, FileOptions, Format, Layout, TableSchema};
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Encoding, UTF_8};
 
 use super::converter::Converted;
 use super::footer::WithoutFooter;
@@ -250,22 +250,11 @@ impl Source {
         if checks {
             foreign::check(&head)?;
         }
-        // Text in UTF-16 has a zero in each line end.
-        let is_narrow = checks
-            && [UTF_16LE, UTF_16BE].contains(&said)
-            && head.contains(&b'\n')
-            && !head.contains(&0);
-        let has_mark = Encoding::for_bom(&head).is_some();
-        let (bytes, encoding) = without_mark(bytes, if is_narrow { UTF_8 } else { said })?;
-        let (sample, mut text): (_, Stream) = if encoding == UTF_8 {
-            peek(bytes, SAMPLE_BYTES)?
-        } else {
-            let text = Transcoded::new(bytes, encoding);
-            let mut text = if checks && !has_mark { text.unless_utf8() } else { text };
-            let sample = first_bytes(&mut text, SAMPLE_BYTES)?;
-            self.kind.encoding = text.encoding();
-            (sample.clone(), Box::new(Cursor::new(sample).chain(text)))
-        };
+        let (mut text, encoding) = without_mark(bytes, said)?;
+        if encoding != UTF_8 {
+            (text, self.kind.encoding) = (Box::new(Transcoded::new(text, encoding)), encoding);
+        }
+        let (sample, mut text) = peek(text, SAMPLE_BYTES)?;
         self.kind.returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
         if self.kind.returns {
             text = Box::new(LineFeeds::new(text));

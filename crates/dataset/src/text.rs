@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
+use encoding_rs::{Decoder, DecoderResult, Encoding};
 
 use crate::error::invalid;
 
@@ -24,8 +24,6 @@ pub(super) struct Transcoded<R> {
     decoded: u64,
     lines: u64,
     ended: bool,
-    /// Whether the text may still turn out to be UTF-8.
-    is_open: bool,
 }
 
 impl<R: Read> Transcoded<R> {
@@ -41,38 +39,7 @@ impl<R: Read> Transcoded<R> {
             decoded: 0,
             lines: 0,
             ended: false,
-            is_open: false,
         }
-    }
-
-    /// Reads the text as UTF-8 instead, if it is that for [`CHUNK_BYTES`] from its first byte beyond ASCII. Text in
-    /// other encodings hardly ever is, and a plan names one encoding for all files of a table.
-    pub(super) fn unless_utf8(self) -> Self {
-        Self { is_open: self.encoding.is_ascii_compatible(), ..self }
-    }
-
-    /// The encoding, as far as the text was read.
-    pub(super) fn encoding(&self) -> &'static Encoding {
-        self.encoding
-    }
-
-    /// Chooses the encoding, once the pending bytes go beyond ASCII.
-    fn choose(&mut self) -> io::Result<()> {
-        let first = Encoding::ascii_valid_up_to(&self.pending);
-        if first == self.pending.len() {
-            return Ok(());
-        }
-        self.is_open = false;
-        let missing = (first + CHUNK_BYTES).saturating_sub(self.pending.len());
-        (&mut self.bytes).take(missing as u64).read_to_end(&mut self.pending)?;
-        let is_cut = self.pending.len() == first + CHUNK_BYTES;
-        if std::str::from_utf8(&self.pending)
-            .err()
-            .is_none_or(|error| is_cut && error.error_len().is_none())
-        {
-            (self.encoding, self.decoder) = (UTF_8, UTF_8.new_decoder_without_bom_handling());
-        }
-        Ok(())
     }
 
     fn decode(&mut self) -> io::Result<()> {
@@ -82,9 +49,6 @@ impl<R: Read> Transcoded<R> {
             let read = self.bytes.read(&mut self.pending);
             self.pending.truncate(*read.as_ref().unwrap_or(&0));
             self.ended = read? == 0;
-        }
-        if self.is_open {
-            self.choose()?;
         }
         self.text.resize(4 * CHUNK_BYTES, 0);
         let (result, read, written) = self.decoder.decode_to_utf8_without_replacement(
@@ -99,14 +63,8 @@ impl<R: Read> Transcoded<R> {
         self.lines += memchr::memchr_iter(b'\n', &self.text).count() as u64;
         if let DecoderResult::Malformed(length, after) = result {
             let at = self.decoded.saturating_sub(u64::from(length) + u64::from(after));
-            let advice = match self.encoding == UTF_8 {
-                true => {
-                    "the lines before it are UTF-8, so the file has two encodings; split or fix it"
-                }
-                false => "name another encoding, or fix the text",
-            };
             let message = format!(
-                "line {}: byte {} is no {} text: {advice}",
+                "line {}: byte {} is no {} text: name another encoding, or fix the text",
                 self.lines + 1,
                 at + 1,
                 self.encoding.name()

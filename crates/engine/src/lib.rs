@@ -21,6 +21,7 @@ mod delta;
 pub mod keys;
 mod map;
 mod map_memory;
+mod max_rejects;
 mod names;
 mod plan;
 mod receipt;
@@ -67,6 +68,7 @@ pub use self::checks::Checks;
 pub use self::map::{Mapped, map_batch, map_within};
 pub use self::names::RECEIPT_FILE;
 pub use self::plan::Plan;
+pub use self::max_rejects::MaxRejects;
 pub use self::receipt::{
     CutReceipt, Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
     TableReceipt, thousands,

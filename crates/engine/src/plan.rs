@@ -7,6 +7,7 @@
 //! rows to the files, which is lowered to stages. Queries over the same rows and keys share a pipeline.
 
 mod compiled;
+mod doubts;
 mod file_times;
 mod file_types;
 mod from_toml;
@@ -38,6 +39,7 @@ pub(crate) use types::{Keying, Pipeline, Shape};
 use self::compiled::Compiled;
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
+use crate::max_rejects::MaxRejects;
 use crate::keys::BlockAtHand;
 use crate::view::Ranges;
 
@@ -108,8 +110,14 @@ impl Plan {
             source.error(error.span().map_or(0, |span| span.start), error.message())
         })?;
         let root = Table::root(source, &document);
-        root.only(&["name", "tables", "queries", "sniffed", "given"])?;
+        root.only(&["name", "max_rejects", "tables", "queries", "sniffed", "given"])?;
         let name = root.required("name")?.text()?.text;
+        let max_rejects = root.optional("max_rejects").map(|value| {
+            let text = value.text().map(|text| text.text);
+            let text = text.or_else(|_| value.count().map(|rows| rows.to_string()))?;
+            text.parse().map_err(|why: String| value.error(why))
+        });
+        let max_rejects = max_rejects.transpose()?;
         let (sniffed, given) = (root.optional("sniffed"), root.optional("given"));
         let tables = tables::parse(&root.required("tables")?, sniffed.as_ref(), given.as_ref())?;
         let mut parser = QueryParser::new(source, &tables);
@@ -122,10 +130,16 @@ impl Plan {
             parser.query(&query.table()?)?;
         }
         let QueryParser { programs, pipelines, keyings, queries, .. } = parser;
-        let compiled = Compiled { name, programs, pipelines, keyings, ..Compiled::default() };
+        let compiled = Compiled { name, max_rejects, programs, pipelines, keyings, ..Compiled::default() };
         let compiled = from_toml::complete(compiled, &tables, &queries)
             .map_err(|message| source.error(0, message))?;
         Ok(Self::of((compiled, tables), text))
+    }
+
+    /// How many rows it lets a job reject, if it says so.
+    #[must_use]
+    pub fn max_rejects(&self) -> Option<MaxRejects> {
+        self.compiled.max_rejects
     }
 
     /// The same plan for a job with these rules.

@@ -8,7 +8,7 @@ mod prepare;
 
 pub use cortado_expr::suggestion::nearest;
 pub use cortado_expr::{Declared, identifier};
-pub use cortado_formats::schema::{FileRemarks, FileTable};
+pub use cortado_formats::schema::{Doubt, Doubted, FileRemarks, FileTable};
 pub use cortado_logical::{
     Check, Constraints, Duplicates, HIDDEN, Hosted, LOAD_COLUMN, Load, Loaded, Misfit, ROW_COLUMN,
     StoredColumn, StoredTable, StreamCut, StreamTable, ViewTable, key_of,

@@ -124,12 +124,13 @@ fn of_columns<'a>(
 
 /// Reads the fields of a column, which may be known to be UTF-8.
 fn read(
-    reader: ColumnReader<'_>,
+    mut reader: ColumnReader<'_>,
     (mut spans, valid_utf8): (Vec<Span>, bool),
     (payload, side): (&[u8], &mut Vec<u8>),
     mut on_problem: impl FnMut(usize, ValueProblem),
 ) -> Column {
     let ColumnReader { column, files, .. } = reader;
+    reader.dialect.trim |= column.trims;
     for word in &column.nulls {
         let is_null = |span: &&mut Span| {
             reader.dialect.trimmed(Texts { payload, side }.get(**span)) == word.as_bytes()

@@ -7,7 +7,7 @@ mod layout;
 mod pattern;
 pub mod tables;
 
-pub use discovered::{FileRemarks, FileTable};
+pub use discovered::{Doubt, Doubted, FileRemarks, FileTable};
 pub use document::PlanError;
 pub use files::{Compression, Conversion, FileOptions, Format, Renamed};
 pub use layout::{Filler, HeaderError, Layout};

@@ -130,7 +130,9 @@ impl Variables<'_> {
             Matcher::builder().all(proxy).no(&*exempt.to_string_lossy()).build_lossy().intercept(to)
         };
         // The matcher takes a proxy that it can't read for none, so a readable one tells whether the host is exempt.
-        if through("http://proxy").is_none() {
+        // It also takes `*` for all names, but for no address.
+        let is_for_all = exempt.to_string_lossy().split(',').any(|host| host.trim() == "*");
+        if is_for_all || through("http://proxy").is_none() {
             return Ok(None);
         }
         match through(&proxy.to_string_lossy()) {
@@ -186,6 +188,7 @@ mod tests {
             (&[ENDPOINT, proxy][..], Some("http://proxy.example:3128/")),
             (&[ENDPOINT, ("HTTP_PROXY", proxy.1)], None),
             (&[ENDPOINT, proxy, ("NO_PROXY", "other.example, .example")], None),
+            (&[("AWS_ENDPOINT_URL", "https://127.0.0.1:9000"), proxy, ("NO_PROXY", "*")], None),
             (&[ENDPOINT, ("HTTPS_PROXY", "socks5://a"), ("no_proxy", "store.example")], None),
         ] {
             let proxy = settings("books", variables).unwrap().proxy;

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cortado_dataset::{CONVERSION, Discovered, Survey};
-use cortado_engine::sql::{Catalog, Parameter, nearest};
+use cortado_engine::MaxRejects;
+use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
 use cortado_sdk::Error;
 
 use crate::finder::Finder;
@@ -20,6 +21,8 @@ pub struct Options {
     pub types: Vec<(String, String)>,
     /// How files are written, instead of what is detected.
     pub read: Vec<Reading>,
+    /// How many malformed rows of files a statement leaves out. With more, it fails.
+    pub max_rejects: MaxRejects,
     /// Whether a statement returns as soon as its files are uploaded. It needs a cluster.
     pub detach: bool,
     /// Bytes that the operators of a job in this process hold before they spill to the temporary folder.
@@ -36,6 +39,7 @@ impl Default for Options {
             data: ".".into(),
             types: Vec::new(),
             read: Vec::new(),
+            max_rejects: MaxRejects::default(),
             detach: false,
             memory: 1 << 30,
             parameters: Vec::new(),
@@ -144,6 +148,9 @@ impl<'o> Files<'o> {
                 .finder
                 .discover(root.clone(), pattern, keys, self.options.types.clone(), *survey)
                 .await?;
+            if self.options.max_rejects.is_zero() {
+                found.table.options.insert(FileTable::STRICT.to_owned(), true.into());
+            }
             to.files.insert(written.clone(), found.table.clone());
             to.remarks.insert(written.clone(), found.remarks.clone());
             to.conversion = CONVERSION;

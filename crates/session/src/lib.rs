@@ -81,7 +81,6 @@ pub use self::lock::lock;
 pub use self::plain_view::{follow_restore, restored_id};
 use self::planner::Planner;
 pub use self::port::{Allowance, FileCharge, Port};
-pub use self::rejects::check_accepted;
 pub use self::replica_rights::ReplicaRights;
 pub use self::report::{Report, ReportRows};
 pub use self::row::Row;

@@ -1,6 +1,6 @@
 //! What a user has to know about the rows that a job did not count.
 
-use cortado_engine::Receipt;
+use cortado_engine::{MaxRejects, Receipt};
 use cortado_report::grouped;
 use cortado_sdk::Error;
 
@@ -22,16 +22,10 @@ pub(crate) fn tell(receipt: &Receipt, listener: &dyn Listener) {
     }
 }
 
-/// Checks that each pattern that has rows has an accepted one.
+/// Checks that a job has rejected no more rows than the user allows.
 ///
 /// # Errors
 /// [`Error::Ended`]: the statement counts as failed, although its job is done.
-pub fn check_accepted(receipt: &Receipt) -> Result<(), Error> {
-    match receipt.tables.iter().find(|table| table.rows_in > 0 && table.rows_accepted == 0) {
-        None => Ok(()),
-        Some(table) => Err(Error::ended(format!(
-            "all rows of {} were rejected; --read says how the files are written (docs/reference/formats.md)",
-            table.name
-        ))),
-    }
+pub(crate) fn check(receipt: &Receipt, limit: MaxRejects) -> Result<(), Error> {
+    limit.exceeded(receipt).map_or(Ok(()), |why| Err(Error::ended(why)))
 }

@@ -299,7 +299,6 @@ impl Run<'_> {
         {
             self.cx.warn(&format!("the result of job {job} has these rows, too ({error}); `cortado delete {job}` removes it"));
         }
-        rows.receipt.as_deref().map_or(Ok(()), crate::rejects::check_accepted)?;
         Ok(rows)
     }
 }

@@ -80,6 +80,7 @@ pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unpre
     binder.found.now_us = catalog.context.as_ref().map(|context| context.now_us);
     binder.work(work)?;
     binder.note_sums();
+    binder.note_texts();
     Ok((binder.plan, binder.found))
 }
 

@@ -31,6 +31,8 @@ pub(super) fn probe(build: &Build, folder: &Path) -> Lines {
             let value = if name == "server_version" { "a version" } else { value };
             lines.insert(format!("a login reports {name} as |{value}|"));
         }
+        // The upgrade step of the changelog.
+        connection.query("SET dialect = 'postgres-0.3'");
         let text = fs::read_to_string(&script).unwrap();
         for (number, statement) in (1..).zip(text.split_terminator(";\n")) {
             let place = format!("{} {number:02}", script.file_stem().unwrap().display());

@@ -16,7 +16,8 @@ use super::shape;
 const OF_ONE_RUN: [&str; 4] = ["job", "bytes", "loads", "error"];
 
 /// The upgrade steps of the changelog, as they change the last release's statements. With them, all results stay.
-const UPGRADE_STEPS: [(&str, &str); 6] = [
+const UPGRADE_STEPS: [(&str, &str); 7] = [
+    ("dialect = 'postgres'", "dialect = 'postgres-0.3'"),
     ("AS (data.tokens)", "AS (data.tokens) NULL"),
     ("AS (data.fee)", "AS (data.fee) NULL"),
     ("AS (data.seconds)", "AS (data.seconds) NULL"),
@@ -64,7 +65,10 @@ fn run_script(lines: &mut Lines, script: &Path, client: impl Fn() -> Cortado) {
         let upgraded = UPGRADE_STEPS
             .iter()
             .fold(statement.to_owned(), |text, (old, new)| text.replace(old, new));
-        let ran = client().args(&["sql", &upgraded, "--data", &data, "--format", format]).run();
+        let ran = client()
+            .args(&["sql", &upgraded, "--data", &data, "--format", format])
+            .args(&["--dialect", "cortado"])
+            .run();
         eprint!("{place}: {}{}", ran.stdout, ran.stderr);
         let (code, rows) = (ran.code.unwrap(), ran.stdout.lines());
         lines.insert(format!("{place} `{}` exits with {code}", words.join(" ")));

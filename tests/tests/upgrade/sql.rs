@@ -30,11 +30,11 @@ pub(super) fn assert_answers(cluster: &Released, folder: &str) {
         if query.contains("FROM failing") {
             accept_failures(cluster);
         }
-        let mut ran = cluster.cortado(&["sql", &query]).run();
+        let mut ran = cluster.cortado(&["sql", &query, "--dialect", "cortado"]).run();
         // A price was added for the events that `spent` counts as unpriced. The acknowledgement keeps the old answer.
         if query.contains("FROM spent") && ran.stderr.contains("no partner") {
             csv(cluster, "ALTER MATERIALIZED VIEW spent ACKNOWLEDGE WARNINGS");
-            ran = cluster.cortado(&["sql", &query]).run();
+            ran = cluster.cortado(&["sql", &query, "--dialect", "cortado"]).run();
         }
         assert_eq!(ran.ok().stdout, old, "{query}");
     }

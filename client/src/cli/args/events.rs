@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use cortado_engine::MaxRejects;
 use clap::{Args, Subcommand};
 use cortado_protocol::stream::{Cursor, Place};
 
 use crate::Error;
-use crate::cli::rejects::MaxRejects;
 
 /// `cortado events …`
 #[derive(Debug, Subcommand)]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
+use cortado_engine::MaxRejects;
 use cortado_engine::sql::Dialect;
 
 use crate::Error;
@@ -34,6 +35,9 @@ pub(in crate::cli) struct SqlArguments {
     /// docs/reference/formats.md has the keys
     #[arg(long, value_name = "KEY=VALUE")]
     pub(in crate::cli) read: Vec<ReadOption>,
+    /// Leave out so many malformed rows of files: a number, or a share such as 0.5%. With more, a statement fails
+    #[arg(long, value_name = "N|N%", default_value = "0")]
+    pub(in crate::cli) max_rejects: MaxRejects,
     /// Print the job's id once everything is uploaded, and do not wait for the rows
     #[arg(long, conflicts_with_all = ["out", "format", "spreadsheet"])]
     pub(in crate::cli) detach: bool,

@@ -1,12 +1,14 @@
 //! The columns of all files of a pattern, with the values that were seen in each.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use cortado_engine::csv::Dialect;
 use cortado_engine::{Renamed, Type};
 use cortado_protocol::job::FileSpec;
 use percent_encoding::percent_decode_str;
 
-use super::witnesses::Witnesses;
+use super::witnesses::{Place, Witnesses};
+use crate::error::Untyped;
 use crate::parquet::Shape;
 
 /// What databases export for null. Among values that are no texts, these have no other meaning.
@@ -23,8 +25,9 @@ pub(super) struct Contents {
     pub(super) rows: u64,
     /// Whether the types are certain: all values were seen, or the files declare them.
     pub(super) is_whole: bool,
-    /// Whether some are workbooks.
+    /// Whether some are workbooks, and whether all are.
     pub(super) has_sheets: bool,
+    pub(super) are_sheets: bool,
     /// Whether they have one column, and blank lines.
     pub(super) has_blank_lines: bool,
     pub(super) renamed: Renamed,
@@ -40,11 +43,21 @@ impl Contents {
             rows: 0,
             is_whole: true,
             has_sheets: false,
+            are_sheets: false,
             has_blank_lines: false,
             renamed: Renamed::new(),
             structs: Vec::new(),
         }
     }
+}
+
+/// One of the meanings of a value such as `1.250` or `04/01/2025`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reading {
+    /// The separator before decimals.
+    Point(u8),
+    /// The format of the day.
+    Day(&'static str),
 }
 
 /// A column, and what is known about its values.
@@ -66,6 +79,10 @@ pub(super) struct Column {
     /// Whether it has an empty text that is not null.
     pub(super) has_empty_texts: bool,
     pub(super) may_have_nan: bool,
+    /// Whether a value has blanks around it. Its witness has none.
+    pub(super) is_padded: bool,
+    /// For each reading that a file alone gives to values with two, one of these values. `None` is no reading.
+    pub(super) alone: BTreeMap<Option<Reading>, (Vec<u8>, Place)>,
     /// Those of [`MARKERS`] that it has.
     pub(super) markers: BTreeSet<&'static str>,
     /// Of its other values that are not null.
@@ -78,30 +95,61 @@ impl Column {
     }
 
     /// Adds a value, unless it is one of the words for null.
-    pub(super) fn add(&mut self, value: &[u8], nulls: &[String]) {
+    pub(super) fn add(&mut self, written: &[u8], nulls: &[String], place: Place) {
+        let is_null = |value: &[u8]| nulls.iter().any(|null| null.as_bytes() == value);
+        let value = Dialect { trim: true, ..Dialect::default() }.trimmed(written);
+        self.is_padded |= value.len() < written.len();
         match MARKERS.into_iter().find(|marker| marker.as_bytes() == value) {
-            _ if nulls.iter().any(|null| null.as_bytes() == value) => {}
+            _ if is_null(value) && (!value.is_empty() || written.is_empty()) => {}
             Some(marker) => _ = self.markers.insert(marker),
             None if value.is_empty() => self.has_empty_texts = true,
-            None => self.witnesses.add(value),
+            None => self.witnesses.add(value, place),
         }
+    }
+
+    /// Adds what is known about the same column elsewhere.
+    pub(super) fn absorb(&mut self, other: &Self) {
+        self.declare(other.declared);
+        self.is_quoted &= other.is_quoted;
+        self.is_padded |= other.is_padded;
+        self.has_text_cells |= other.has_text_cells;
+        self.has_empty_texts |= other.has_empty_texts;
+        self.markers.extend(&other.markers);
+        other.witnesses.iter().for_each(|(value, place)| self.witnesses.add(value, place));
     }
 
     /// The values that decide its type.
     pub(super) fn values(&self) -> impl Iterator<Item = &[u8]> + Clone {
-        self.witnesses.iter()
+        self.witnesses.iter().map(|(value, _)| value)
+    }
+
+    /// Where one of those values stands that is a text, or else has it.
+    pub(super) fn place_of(&self, text: &[u8]) -> Option<Place> {
+        let mut all = self.witnesses.iter().chain(self.alone.values().map(|(value, place)| (&value[..], *place)));
+        let part = || all.clone().find(|(value, _)| memchr::memmem::find(value, text).is_some());
+        let part = part();
+        all.find(|(value, _)| *value == text).or(part).map(|(_, place)| place)
+    }
+
+    /// The sentence about why it stays text. `files` are the names of all files.
+    pub(super) fn sentence(&self, Untyped { example, why }: &Untyped, files: &[String]) -> String {
+        let place = self.place_of(example).filter(|_| !self.is_folder).and_then(|Place { file, line }| {
+            Some(format!("{}{}: ", files.get(file)?, line.map(|line| format!(", line {line}")).unwrap_or_default()))
+        });
+        format!("{}column '{}' {why}", place.unwrap_or_default(), self.name)
     }
 
     /// Widens the declared type, so that it also holds the type of another file.
     pub(super) fn declare(&mut self, other: Option<Type>) {
-        use Type::{Date, Decimal, Float, Int, Text, Timestamp};
+        use Type::{Date, Decimal, Float, Int, LocalTimestamp, Text, Timestamp};
         self.has_decimals |= matches!(other, Some(Decimal(_)));
         self.declared = self.declared.into_iter().chain(other).reduce(|a, b| match (a, b) {
             _ if a == b => a,
             (Decimal(a), Decimal(b)) => Decimal(a.max(b)),
             (Int, Decimal(scale)) | (Decimal(scale), Int) => Decimal(scale),
             (Int | Decimal(_), Float) | (Float, Int | Decimal(_)) => Float,
-            (Date, Timestamp) | (Timestamp, Date) => Timestamp,
+            (Date, LocalTimestamp) | (LocalTimestamp, Date) => LocalTimestamp,
+            (Date | LocalTimestamp, Timestamp) | (Timestamp, Date | LocalTimestamp) => Timestamp,
             _ => Text,
         });
     }
@@ -131,11 +179,7 @@ impl Columns {
             self.push(column);
             return;
         };
-        known.declare(column.declared);
-        known.is_quoted &= column.is_quoted;
-        known.has_empty_texts |= column.has_empty_texts;
-        known.markers.extend(&column.markers);
-        column.values().for_each(|value| known.add(value, &[]));
+        known.absorb(&column);
     }
 
     fn push(&mut self, column: Column) -> usize {
@@ -184,7 +228,7 @@ impl Columns {
                 let count = self.all.len();
                 let column = self.place(&[text(key)])[0];
                 self.all[column].is_folder |= column == count;
-                self.all[column].add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()]);
+                self.all[column].add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()], Place::default());
             }
         }
     }

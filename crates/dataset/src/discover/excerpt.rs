@@ -28,6 +28,8 @@ pub(super) struct Piece {
     pub(super) text: Vec<u8>,
     /// Whether it begins at the start of the file.
     pub(super) is_first: bool,
+    /// The number of its first line, if all lines before it were read.
+    pub(super) line: Option<u64>,
     /// Whether it reaches the end of the file. Otherwise its last line is cut.
     pub(super) is_last: bool,
 }
@@ -86,7 +88,7 @@ pub(super) fn read(
 
 /// Hands all of a file to `count`. Each piece begins with the first row that is not read yet.
 fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Result<u64, Error> {
-    let (mut piece, mut all) = (Piece { text: Vec::new(), is_first: true, is_last: false }, 0);
+    let (mut piece, mut all) = (Piece { text: Vec::new(), is_first: true, line: Some(1), is_last: false }, 0);
     while !piece.is_last {
         piece.is_last = (source.read(&mut piece.text, WHOLE_BYTES)? as u64) < WHOLE_BYTES;
         let Counted { rows, mut bytes } = count(&piece);
@@ -94,10 +96,15 @@ fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Res
         if bytes == 0 && piece.text.len() > LINE_BYTES {
             bytes = memchr::memchr(b'\n', &piece.text).map_or(piece.text.len(), |end| end + 1);
         }
+        piece.line = piece.line.map(|line| line + line_feeds(&piece.text[..bytes]));
         piece.text.drain(..bytes);
         (piece.is_first, all) = (false, all + rows);
     }
     Ok(all)
+}
+
+pub(super) fn line_feeds(text: &[u8]) -> u64 {
+    memchr::memchr_iter(b'\n', text).count() as u64
 }
 
 /// Pieces of a file with about so many bytes together, and about the length of all its text.
@@ -138,5 +145,5 @@ fn piece(source: &mut Source, bytes: u64, is_first: bool) -> Result<Piece, Error
     if !is_first {
         text.drain(..memchr::memchr(b'\n', &text).map_or(text.len(), |end| end + 1));
     }
-    Ok(Piece { text, is_first, is_last })
+    Ok(Piece { text, is_first, line: is_first.then_some(1), is_last })
 }

@@ -1,22 +1,15 @@
 //! Finds out whether files of CSV begin with a header, and tells the user where that is in doubt.
 
+use cortado_engine::sql::Doubted;
 use cortado_engine::{TableSchema, unit};
 
 use super::columns::MARKERS;
 use super::times;
 use crate::Error;
-use crate::sniff::sample::{Findings, Sample, is_period};
+use crate::sniff::sample::{Findings, GAPS, Sample, is_period};
 
 /// Most records with which the first one is compared.
 const COMPARED_RECORDS: usize = 50;
-/// What stands for a missing value more often than it names a column.
-const GAPS: [&str; 7] = ["NA", "N/A", "#N/A", "NaN", "None", "-", "?"];
-const IS_DATA: &str = "the first line looks like data, so the columns are called column0, column1 and so on; --read \
-                       header=true takes it for the header, and header=false ends this warning";
-const MAY_BE_DATA: &str = "the first line is taken for the header, but may be a row; --read header=false reads it as \
-                           one, and header=true ends this warning";
-const MAY_BE_NO_TITLE: &str = "the first line is left out as a title, but may be the header or a row; --read skip=0 \
-                               keeps it, and any skip ends this warning";
 
 /// What the first record is. The greatest verdict of its fields counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,10 +33,13 @@ pub(super) fn settle(
     let verdicts = Vec::from_iter(
         samples.iter().filter_map(|sample| Some((&sample.name, judge(table, sample)?))),
     );
-    let Some(verdict) = verdicts.iter().map(|(_, verdict)| *verdict).max() else { return Ok(()) };
-    let has_title = found.keys.iter().any(|(key, _)| *key == "skip");
-    if has_title && !matches!(verdict, Verdict::Header | Verdict::LikelyHeader) {
-        found.warnings.push(MAY_BE_NO_TITLE.to_owned());
+    let Some(&(name, verdict)) = verdicts.iter().max_by_key(|(_, verdict)| *verdict) else { return Ok(()) };
+    let skipped = found.keys.iter().find(|(key, _)| *key == "skip").map(|(_, lines)| lines.clone());
+    if let Some(lines) = skipped.filter(|_| !matches!(verdict, Verdict::Header | Verdict::LikelyHeader)) {
+        let message = format!(
+            "{name}, line 1: this may be a title, the header or a row; --read skip={lines} leaves it out, and --read skip=0 keeps it"
+        );
+        found.doubt(Doubted::Header, message);
     }
     if table.files.header.is_some() {
         return Ok(());
@@ -60,10 +56,15 @@ pub(super) fn settle(
     match verdict {
         Verdict::Data => {
             table.files.header = Some(false);
-            found.add("header", false, "no header");
-            found.warnings.push(IS_DATA.to_owned());
+            found.add("header", false, "no header, so the columns are column0, column1 and so on");
         }
-        Verdict::MayBeData => found.warnings.push(MAY_BE_DATA.to_owned()),
+        Verdict::MayBeData => {
+            let line = table.files.skip.unwrap_or(0) + 1;
+            let message = format!(
+                "{name}, line {line}: this may be the header or a row; say --read header=true or --read header=false"
+            );
+            found.doubt(Doubted::Header, message);
+        }
         Verdict::Unknown | Verdict::LikelyHeader => {
             found.words.push("the first line is taken for the header".to_owned())
         }
@@ -149,10 +150,11 @@ fn judge_field(field: usize, value: &[u8], others: &[&[u8]]) -> Verdict {
         _ if has_words && others.contains(&value) => Verdict::MayBeData,
         _ if has_words => Verdict::Unknown,
         Looks::Word | Looks::Amount if below.is_empty() => Verdict::Unknown,
+        Looks::Word if MARKERS.iter().any(|null| null.as_bytes() == value) => Verdict::Data,
         Looks::Word if GAPS.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(value)) => {
             Verdict::MayBeData
         }
-        Looks::Word => data_if(MARKERS.iter().any(|null| null.as_bytes() == value)),
+        Looks::Word => Verdict::Header,
         Looks::Period if !below.contains(&own) => Verdict::LikelyHeader,
         Looks::Amount => data_if(below.contains(&own)),
         Looks::Number if below.contains(&Looks::Amount) && !below.contains(&own) => {

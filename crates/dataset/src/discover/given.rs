@@ -15,7 +15,7 @@ pub(super) enum Wanted {
     Plain(Type),
     /// A decimal, with what a plan has in its brackets.
     Decimal(Option<String>),
-    /// A date or a timestamp, with its format.
+    /// A date or a timestamp, with its format. A local time is an instant if its values have offsets.
     Time(Type, Option<String>),
 }
 
@@ -40,6 +40,7 @@ impl Wanted {
             "int32" | "long" if is_length => Self::Plain(Type::Int),
             "char" | "character" if is_length => Self::Plain(Type::Text),
             name => match Type::named(name)? {
+                Type::Timestamp if name == "timestamp" || name == "datetime" => Self::Time(Type::LocalTimestamp, format),
                 ty @ (Type::Date | Type::Timestamp | Type::LocalTimestamp) => {
                     Self::Time(ty, format)
                 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use cortado_engine::sql::FileTable;
+use cortado_engine::sql::{Doubt, Doubted, FileTable};
 use cortado_engine::{ColumnSchema, TableSchema, Type, is_code};
 use cortado_protocol::Rules;
 
-use super::columns::{Column, Contents};
+use super::columns::{Column, Contents, Reading};
 use super::given::{Given, Wanted};
-use super::numbers::Numbers;
-use super::separators::{Separators, spellings};
+use super::numbers::{Numbers, any_number};
+use super::separators::{Separators, spellings, two_readings};
 use super::witnesses::is_uuid;
 use super::{lookalikes, times};
 use crate::Error;
@@ -31,14 +31,14 @@ pub(super) struct Guess {
     pub(super) is_in_doubt: bool,
 }
 
-/// Guesses the types that are not given. The table gets the spelling and the units of its numbers.
+/// Guesses the types that are not given. `files` are the names of all files. The table gets the spelling and the units of its numbers.
 ///
 /// # Errors
 /// If the user says that a column has numbers or times, and they can be read in two ways.
 pub(super) fn types(
     table: &mut TableSchema,
     contents: &Contents,
-    given: &Given<'_>,
+    (given, files): (&Given<'_>, &[String]),
     found: &mut Findings,
 ) -> Result<Guess, Error> {
     let (reader, columns) = (any_number()?, contents.columns.all());
@@ -55,15 +55,18 @@ pub(super) fn types(
         (is_number && !numbers.fitting(&spellings).is_empty()).then_some(numbers)
     };
     let numbers = Vec::from_iter(columns.iter().map(as_numbers));
+    let is_point_said = table.files.decimal_separator.is_some();
     let separators = Separators::find(table, contents, &numbers, found);
     let said = std::mem::take(&mut table.files.units);
     let mut chooser = Chooser {
         reader: &reader,
         spellings: &spellings,
-        days: columns.iter().filter_map(only_day).collect(),
+        days: times::evident_days(columns),
         is_in_doubt: separators.is_in_doubt,
         has_rules_3,
-        warnings: &mut found.warnings,
+        files,
+        doubts: &mut found.doubts,
+        notes: Vec::new(),
     };
     let (mut types, mut codes) = (Vec::new(), Vec::new());
     for ((column, numbers), own) in columns.iter().zip(&numbers).zip(separators.columns) {
@@ -76,7 +79,7 @@ pub(super) fn types(
             numbers.as_ref().map(|numbers| own.clone().map(|(point, _)| (numbers, point)));
         let choice = match given.of(name) {
             Some(wanted) => chooser.complete(wanted, column, spelled).map_err(|why| {
-                Error::BadInput(format!("table {}: column '{name}' {why}", table.name))
+                Error::BadInput(column.sentence(&why, files))
             })?,
             None => chooser.guess(column, spelled),
         };
@@ -84,11 +87,6 @@ pub(super) fn types(
         let unit = said.or_else(|| numbers.as_ref()?.units.first()).filter(|_| choice.is_number);
         if let Some(unit) = unit.filter(|unit| !unit.is_empty()) {
             found.words.push(format!("'{name}' in {unit}"));
-            if contents.has_sheets && unit == "%" {
-                chooser.warnings.push(format!(
-                    "column '{name}' has percentages, so 7% is read as 7, not as 0.07"
-                ));
-            }
             table.files.units.push((name.clone(), unit.clone()));
         }
         let is_open = given.of(name).is_none() && column.declared.is_none();
@@ -97,6 +95,23 @@ pub(super) fn types(
         } else {
             toml::Table::new()
         };
+        if let (Some(numbers), Ok((point, thousands)), true) = (numbers, &own, choice.is_number) {
+            // Only all rows show whether each file has its own evidence.
+            chooser.is_in_doubt |= files.len() > 1 && (*point == b',' || thousands.is_some());
+            let is_of_text = !contents.are_sheets || column.has_text_cells;
+            let value = numbers.in_doubt(&spellings).filter(|value| is_of_text && value.contains(point));
+            if let Some(value) = value.filter(|_| !is_point_said) {
+                let message = column.sentence(&two_readings(value), files);
+                chooser.doubts.push(Doubt::new(Doubted::Integers(name.clone()), message));
+            }
+        }
+        chooser.is_in_doubt |= files.len() > 1 && choice.format.is_some();
+        if column.is_padded && !choice.is_text() {
+            keys.insert("trim".to_owned(), true.into());
+        }
+        if choice.is_local {
+            keys.insert(FileTable::LOCAL.to_owned(), true.into());
+        }
         if let Some((point, thousands)) =
             own.ok().filter(|own| choice.is_number && *own != separators.usual)
         {
@@ -132,13 +147,18 @@ pub(super) fn types(
         } else if is_open && is_empty && has_rules_3 {
             keys.insert("empty".to_owned(), true.into());
         }
-        let described =
-            match is_open && has_rules_3 && column.has_text_cells && choice.rewrites(column) {
-                true => chooser.keep_text(name, choice, keys),
-                false => choice.described(keys),
-            };
+        let described = match is_open && has_rules_3 && column.has_text_cells && choice.rewrites(column) {
+            true if column.values().all(|value| value.iter().all(u8::is_ascii_digit)) => keep_text(choice, keys),
+            true => {
+                // With this key, a query that needs the text gets it.
+                keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
+                choice.described(keys)
+            }
+            false => choice.described(keys),
+        };
         types.push((name.clone(), described));
     }
+    found.words.append(&mut chooser.notes);
     Ok(Guess { columns: types, codes, is_in_doubt: chooser.is_in_doubt })
 }
 
@@ -151,7 +171,7 @@ fn is_counter(value: &[u8]) -> bool {
 fn of_nested(column: &Column) -> Option<toml::Value> {
     let seen_as = match Vec::from_iter(&column.shapes)[..] {
         [] | [Shape::Plain] => return None,
-        [Shape::List] => Some(format!("{}[]", column.declared.unwrap_or(Type::Text))),
+        [Shape::List] => Some(format!("{}[]", Choice::from(column.declared.unwrap_or(Type::Text)).name)),
         [Shape::Json] => Some("jsonb".to_owned()),
         _ => None,
     };
@@ -159,19 +179,10 @@ fn of_nested(column: &Column) -> Option<toml::Value> {
     Some(Choice::from(Type::Text).described(toml::Table::from_iter(keys)))
 }
 
-/// How a column writes days, if its values leave no doubt about that.
-fn only_day(column: &Column) -> Option<&'static str> {
-    match times::find(column.values())[..] {
-        [only] => only.day(),
-        _ => None,
-    }
-}
-
-/// A column that reads any number.
-fn any_number() -> Result<ColumnSchema, Error> {
-    let columns = vec![("number".to_owned(), "float64".into())];
-    let table = FileTable { pattern: "*".to_owned(), columns, ..FileTable::default() };
-    Ok(table.schema(&[0]).map_err(Error::BadInput)?.columns.remove(0))
+/// Describes the text cells of a workbook that have only digits. They are mostly codes, unless the statement needs numbers.
+fn keep_text(looks: Choice, keys: toml::Table) -> toml::Value {
+    let otherwise = [("otherwise".to_owned(), looks.described(keys))];
+    Choice::from(Type::Text).described(toml::Table::from_iter(otherwise))
 }
 
 /// The type of a column, as a plan spells it.
@@ -179,11 +190,15 @@ struct Choice {
     name: String,
     format: Option<toml::Value>,
     is_number: bool,
+    /// Whether it has timestamps without offsets.
+    is_local: bool,
 }
 
 impl From<Type> for Choice {
     fn from(ty: Type) -> Self {
-        Self { name: ty.to_string(), format: None, is_number: ty.is_number() }
+        let is_local = ty == Type::LocalTimestamp;
+        let name = if is_local { Type::Timestamp } else { ty }.to_string();
+        Self { name, format: None, is_number: ty.is_number(), is_local }
     }
 }
 
@@ -229,7 +244,10 @@ struct Chooser<'c> {
     days: BTreeSet<&'static str>,
     is_in_doubt: bool,
     has_rules_3: bool,
-    warnings: &'c mut Vec<String>,
+    files: &'c [String],
+    doubts: &'c mut Vec<Doubt>,
+    /// Words for the line that says how the files are read.
+    notes: Vec<String>,
 }
 
 impl Chooser<'_> {
@@ -241,7 +259,7 @@ impl Chooser<'_> {
         );
         words.extend(nulls.iter().map(|null| format!("{null} in '{name}' is null")));
         if column.may_have_nan && column.declared == Some(Type::Float) && choice.is_number {
-            self.warnings.push(format!("any NaN in the column '{name}' is read as null"));
+            words.push(format!("NaN in '{name}' is null"));
             nulls.push("NaN");
         }
         toml::Table::from_iter((!nulls.is_empty()).then(|| ("null".to_owned(), nulls.into())))
@@ -250,70 +268,61 @@ impl Chooser<'_> {
     fn guess(&mut self, column: &Column, numbers: Option<Spelled<'_>>) -> Choice {
         let guessed = match (column.declared, numbers) {
             (Some(ty), _) => Ok(ty.into()),
-            (None, Some(numbers)) => self.of_numbers(numbers).map(Choice::from),
+            (None, Some(numbers)) => self.of_numbers(&column.name, numbers).map(Choice::from),
             (None, None) => self.of_others(column),
         };
         let guessed = guessed.and_then(|choice| {
             match self.has_rules_3 || choice.is_text() || column.markers.is_empty() {
                 true => Ok(choice),
-                false => Err(null_advice(column.markers.iter().copied(), "other values")),
+                false => Err(null_advice(&Vec::from_iter(column.markers.iter().copied()), "other values")),
             }
         });
         let name = &column.name;
         if column.has_decimals && column.declared == Some(Type::Float) {
-            self.warnings.push(format!(
-                "column '{name}' has floats in some files, so its decimals in others keep 15 digits; --types \
-                 '{name}=decimal(38, SCALE)' reads all as decimals"
-            ));
+            let why = format!(
+                "has floats in some files, and decimals in others; say --types '{name}=decimal' or --types '{name}=double'"
+            );
+            self.doubt(column, &Untyped::new(&[], why));
         }
-        if let Ok(choice @ Choice { name: ty, .. }) = &guessed
-            && let Some(format) = choice.only_format()
-            && format.contains("%y")
+        if let Ok(choice) = &guessed
+            && choice.only_format().is_some_and(|format| format.contains("%y"))
         {
-            self.warnings.push(format!(
-                "column '{name}' has years of two digits, which are read as 1969 to 2068; --types \
-                 '{name}={ty}({format})' ends this warning"
-            ));
+            self.notes.push(format!("the years of '{name}' are 1969 to 2068"));
         }
-        guessed.unwrap_or_else(|why| {
-            self.warnings.push(format!("column '{}' is text, because it {why}", column.name));
+        guessed.unwrap_or_else(|mut untyped| {
+            untyped.why += &format!(". --types '{name}=text' keeps the characters");
+            self.doubt(column, &untyped);
             Type::Text.into()
         })
     }
 
-    /// Describes the text cells of a workbook, which look like another type.
-    fn keep_text(&mut self, name: &str, looks: Choice, keys: toml::Table) -> toml::Value {
-        let ty = &looks.name;
-        self.warnings.push(format!(
-            "column '{name}' is text, as the workbook says, unless the statement needs another \
-             type; --types '{name}={ty}' converts it"
-        ));
-        let otherwise = [("otherwise".to_owned(), looks.described(keys))];
-        Choice::from(Type::Text).described(toml::Table::from_iter(otherwise))
+    fn doubt(&mut self, column: &Column, why: &Untyped) {
+        self.notes.push(format!("'{}' is in doubt", column.name));
+        self.doubts.push(Doubt::new(Doubted::Column(column.name.clone()), column.sentence(why, self.files)));
     }
 
     /// Fails with the reason why the numbers stay text.
-    fn of_numbers(&mut self, numbers: Spelled<'_>) -> Result<Type, Untyped> {
+    fn of_numbers(&mut self, name: &str, numbers: Spelled<'_>) -> Result<Type, Untyped> {
         let (numbers, point) = numbers?;
         if !numbers.add_up() {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
-            return Err(Untyped(format!(
-                "has numbers {}, which do not add up",
-                units.join(" and ")
-            )));
+            let example = numbers.units.last().map_or("", String::as_str).as_bytes();
+            return Err(Untyped::new(example, format!("has numbers {}, which do not add up", units.join(" and "))));
         }
-
+        if let Some(value) = numbers.may_be_code() {
+            let shown = String::from_utf8_lossy(value);
+            let why = format!("has {shown}, which may be a code or have an exponent; --types '{name}=decimal' reads numbers");
+            return Err(Untyped::new(value, why));
+        }
         let ty = numbers.ty(point);
-        // Only long values show that a program has printed floats.
-        self.is_in_doubt |=
-            if ty == Type::Float { !numbers.has_long(point) } else { numbers.has_computed(point) };
+        self.is_in_doubt |= ty != Type::Float && numbers.may_widen(point);
         match ty {
             Type::Numeric(_) if self.has_rules_3 => Ok(ty),
-            Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => Err(Untyped(
-                "has numbers that need more than 38 digits together; a cast to double rounds them"
-                    .to_owned(),
-            )),
+            Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => {
+                let why = format!("has numbers of more than 38 digits; --types '{name}=double' rounds them");
+                Err(Untyped::new(&[], why))
+            }
             ty => Ok(ty),
         }
     }
@@ -334,18 +343,13 @@ impl Chooser<'_> {
                 let ty = if all.iter().all(|spelling| spelling.ty == Type::Date) {
                     Type::Date
                 } else {
-                    Type::Timestamp
+                    kind_of_times(column)
                 };
                 let formats =
                     Vec::from_iter(all.iter().filter_map(|spelling| spelling.format.clone()));
                 return Ok(Choice { format: Some(formats.into()), ..ty.into() });
             }
-
-            Err(Untyped("has times in several spellings; read their files one by one, or convert them in the query".to_owned()))
-        } else if column.has_text_cells
-            && column.values().all(|value| !value.iter().any(u8::is_ascii_alphabetic))
-        {
-            Ok(Type::Text.into())
+            Err(Untyped::new(&[], "has times in several spellings; read their files one by one, or convert them with strptime"))
         } else {
             let why = self.stray_words(column).or_else(|| self.unknown_spelling(column));
             why.map_or(Ok(Type::Text.into()), Err)
@@ -357,12 +361,19 @@ impl Chooser<'_> {
         let fitting = times::find(column.values());
         // With a list of formats, a query that needs the text gets it.
         let choice = |spelling: &times::Spelling, may_be_text: bool| {
+            let is_other = |reading: &Option<Reading>| *reading != spelling.day().map(Reading::Day);
+            if let Some((_, (value, _))) = column.alone.iter().find(|(reading, _)| is_other(reading))
+                && let [one, other] = times::find(std::iter::once(&value[..]))[..]
+            {
+                return Err(two_orders(column, value, [one, other]));
+            }
+            let ty = if spelling.ty == Type::Timestamp { kind_of_times(column) } else { spelling.ty };
             let format =
                 spelling.format.clone().map(|format| match may_be_text && self.has_rules_3 {
                     true => vec![format].into(),
                     false => format.into(),
                 });
-            Ok(Some(Choice { format, ..spelling.ty.into() }))
+            Ok(Some(Choice { format, ..ty.into() }))
         };
         let [one, other] = match fitting[..] {
             [] => return Ok(None),
@@ -374,38 +385,27 @@ impl Chooser<'_> {
             [only] => {
                 self.is_in_doubt = true;
                 let (name, format) = (&column.name, only.format.as_deref().unwrap_or_default());
-                return Err(Untyped(format!(
-                    "may have dates, times or versions; for dates, say --types '{name}={}({format})'",
-                    only.ty
-                )));
+                let why = format!("may have dates, times or versions; for dates, say --types '{name}={}({format})'", only.ty);
+                return Err(Untyped::new(&[], why));
             }
             [one, other, ..] => [one, other],
         };
         self.is_in_doubt = true;
-        let is_shown =
-            |spelling: &&times::Spelling| spelling.day().is_some_and(|day| self.days.contains(day));
-        if let [shown] = Vec::from_iter([one, other].into_iter().filter(is_shown))[..] {
-            return choice(shown, true);
+        match times::shown([one, other], &self.days) {
+            Some(shown) => choice(shown, true),
+            None => Err(two_orders(column, column.values().next().unwrap_or_default(), [one, other])),
         }
-        let example = String::from_utf8_lossy(column.values().next().unwrap_or_default());
-        let [one, other] = [one, other].map(|spelling| {
-            let format = spelling.format.as_deref().unwrap_or_default();
-            format!("--types '{}={}({format})'", column.name, spelling.ty)
-        });
-        Err(Untyped(format!(
-            "has {example}, whose parts can be read in more than one order; say {one} or {other}"
-        )))
     }
 
     /// The reason, if all values look like dates or amounts.
     fn unknown_spelling(&self, column: &Column) -> Option<Untyped> {
         let name = &column.name;
         if column.values().all(lookalikes::is_date) {
-            let example = String::from_utf8_lossy(column.values().next()?);
-            return Some(Untyped(format!(
-                "has dates such as {example} in an unknown spelling, so it is compared by its characters; say \
-                 --types '{name}=date(FORMAT)' or '{name}=timestamp(FORMAT)' with directives such as %d %m %b %Y %H %M, or \
-                 convert them in the query"
+            let value = column.values().next()?;
+            let example = String::from_utf8_lossy(value);
+            return Some(Untyped::new(value, format!(
+                "has dates such as {example} in an unknown spelling; say --types '{name}=date(FORMAT)' or \
+                 '{name}=timestamp(FORMAT)' with directives such as %d %m %b %Y %H %M, or convert them with strptime"
             )));
         }
         let numbers =
@@ -415,15 +415,13 @@ impl Chooser<'_> {
         Numbers::of(numbers.into_iter(), self.reader, (None, self.spellings))?;
         let advice = match Numbers::of(column.values(), self.reader, (None, self.spellings)) {
             Some(_) => format!("--types '{name}=decimal' reads them as numbers"),
-            None => "convert them in the query".to_owned(),
+            None => "convert them with functions of texts".to_owned(),
         };
-        let example = String::from_utf8_lossy(example);
-        Some(Untyped(format!(
-            "has amounts such as {example} that are not taken for numbers, so it is compared by its characters; {advice}"
-        )))
+        let shown = String::from_utf8_lossy(example);
+        Some(Untyped::new(example, format!("has amounts such as {shown} that are not taken for numbers; {advice}")))
     }
 
-    /// The reason, if only a few words or blanks keep a column from having numbers or times.
+    /// The reason, if only a few words or other notations keep a column from having numbers or times.
     fn stray_words(&self, column: &Column) -> Option<Untyped> {
         let notation = (None, self.spellings);
         // Words may have digits, as `#DIV/0!` and `about 12` do.
@@ -449,16 +447,18 @@ impl Chooser<'_> {
         others.clone().next()?;
         let what = match Numbers::of(others.clone(), self.reader, notation) {
             Some(numbers) if numbers.are_codes() || column.is_quoted => return None,
+            Some(numbers) if words.is_empty() => return two_notations(&numbers),
             Some(_) => "numbers",
-            None if times::find(others).is_empty() => return None,
-            None => "times",
+            None if !times::find(others.clone()).is_empty() => "times",
+            None => {
+                // Such as the number of a day, whose cell has lost its format.
+                let (times, odd): (Vec<_>, Vec<_>) = others.partition(|value| times::is_time(value));
+                let value = odd.first().filter(|_| !times.is_empty() && odd.len() <= STRAY_WORDS)?;
+                let why = format!("has {} among times; correct it in the file", String::from_utf8_lossy(value));
+                return Some(Untyped::new(value, why));
+            }
         };
-        if words.is_empty() {
-            return Some(Untyped(format!(
-                "has blanks beside {what}; --read trim=true removes them"
-            )));
-        }
-        Some(null_advice(words.iter().map(|word| &**word), what))
+        Some(null_advice(&Vec::from_iter(words.iter().map(|word| &**word)), what))
     }
 
     /// Takes from the values what a given type leaves open.
@@ -489,32 +489,46 @@ impl Chooser<'_> {
                 _ => 2,
             })
             .into(),
-            Wanted::Time(Type::LocalTimestamp, format) => {
-                self.warnings.push(format!(
-                    "'{}' is read as instants in UTC; for local times, cast it to timestamp \
-                     without time zone",
-                    column.name
-                ));
-                self.complete(&Wanted::Time(Type::Timestamp, format.clone()), column, None)?
-            }
             Wanted::Time(ty, format) => {
                 let format = match format {
                     Some(format) => Some(format.as_str().into()),
                     None => self.of_times(column)?.and_then(|choice| choice.format),
                 };
-                Choice { format, ..(*ty).into() }
+                let is_instant = column.declared == Some(Type::Timestamp) || column.values().any(times::has_offset);
+                let ty = if *ty == Type::LocalTimestamp && is_instant { Type::Timestamp } else { *ty };
+                Choice { format, ..ty.into() }
             }
         })
     }
 }
 
+/// Times are local ones, unless one has an offset.
+fn kind_of_times(column: &Column) -> Type {
+    if column.values().any(times::has_offset) { Type::Timestamp } else { Type::LocalTimestamp }
+}
+
+fn two_orders(column: &Column, value: &[u8], both: [&times::Spelling; 2]) -> Untyped {
+    let [one, other] = both.map(|spelling| {
+        let format = spelling.format.as_deref().unwrap_or_default();
+        format!("--types '{}={}({format})'", column.name, spelling.ty)
+    });
+    let shown = String::from_utf8_lossy(value);
+    Untyped::new(value, format!("has {shown}, whose parts can be read in more than one order; say {one} or {other}"))
+}
+
+/// The reason, if each value is a number, and no notation reads them all.
+fn two_notations(numbers: &Numbers<'_>) -> Option<Untyped> {
+    let with = |mark| numbers.examples.iter().find(|example| example.iter().rfind(|byte| b".,".contains(byte)) == Some(&mark));
+    let (point, comma) = (with(b'.')?, with(b',')?);
+    let [one, other] = [point, comma].map(|value| String::from_utf8_lossy(value));
+    Some(Untyped::new(comma, format!("has numbers in two notations, such as {one} and {other}; correct them in the file")))
+}
+
 /// Says how some words become null. Empty fields stay null with it.
-fn null_advice<'w>(words: impl Iterator<Item = &'w str>, among: &str) -> Untyped {
+fn null_advice(words: &[&str], among: &str) -> Untyped {
     // A string of JSON is one of TOML, and never stands in the single quotes that the shell needs.
-    let words =
-        Vec::from_iter(words.map(|word| serde_json::Value::from(word).to_string())).join(", ");
-    let quoted = words.replace('\'', r"\u0027");
-    Untyped(format!(
-        "has [{words}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'"
-    ))
+    let all = Vec::from_iter(words.iter().map(|word| serde_json::Value::from(*word).to_string())).join(", ");
+    let quoted = all.replace('\'', r"\u0027");
+    let why = format!("has [{all}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'");
+    Untyped::new(words.first().map_or(&[], |word| word.as_bytes()), why)
 }

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cortado_engine::sql::FileTable;
 use cortado_engine::{ColumnSchema, Type, unit};
 
-use super::witnesses::{MOST_SHAPES, is_address, shape, survives_float};
+use super::witnesses::{MOST_SHAPES, is_address, is_round, shape, survives_float};
+use crate::Error;
 use crate::sniff::numbers::Spelling;
 
 /// Most digits of a decimal.
@@ -31,6 +33,8 @@ pub(super) struct Numbers<'c> {
     has_prefix: bool,
     /// Whether all values are IP addresses.
     are_addresses: bool,
+    /// Whether all values end in three zeros.
+    are_round: bool,
     /// Whether floats would give the digits of all values back.
     survive_floats: bool,
 }
@@ -63,6 +67,13 @@ impl Digits {
     }
 }
 
+/// A column that reads any number.
+pub(super) fn any_number() -> Result<ColumnSchema, Error> {
+    let columns = vec![("number".to_owned(), "float64".into())];
+    let table = FileTable { pattern: "*".to_owned(), columns, ..FileTable::default() };
+    Ok(table.schema(&[0]).map_err(Error::BadInput)?.columns.remove(0))
+}
+
 impl<'c> Numbers<'c> {
     /// `None` if there are no values, or if one is no number. `said` is the unit that the options give the column.
     pub(super) fn of<'v>(
@@ -78,12 +89,14 @@ impl<'c> Numbers<'c> {
             has_bare: false,
             has_prefix: false,
             are_addresses: true,
+            are_round: true,
             survive_floats: true,
         };
         let mut greatest = BTreeMap::new();
         for value in values {
             numbers.are_addresses = numbers.are_addresses && is_address(value);
             numbers.survive_floats = numbers.survive_floats && survives_float(value);
+            numbers.are_round = numbers.are_round && is_round(value);
             let mut is_new = false;
             let known = greatest.entry(shape(value)).or_insert_with(|| {
                 is_new = true;
@@ -165,6 +178,23 @@ impl<'c> Numbers<'c> {
             || (self.units.is_empty() && b" .".iter().any(all_grouped))
     }
 
+    /// A value such as `12E3`, which may be a code. Programs write an exponent with a sign, or behind a point.
+    pub(super) fn may_be_code(&self) -> Option<&[u8]> {
+        let has_letter = |number: &&Vec<u8>| {
+            number.iter().all(u8::is_ascii_alphanumeric) && !number.iter().all(u8::is_ascii_digit)
+        };
+        self.examples.iter().find(has_letter).map(Vec::as_slice)
+    }
+
+    /// Whether values such as `1.250` look like whole amounts: they have a currency, stand beside numbers without a point, or
+    /// all end in three zeros.
+    pub(super) fn look_whole(&self) -> bool {
+        let has_currency = self.units.iter().any(|unit| !["%", "$", "£"].contains(&&**unit));
+        has_currency
+            || self.examples.iter().any(|number| !number.contains(&b'.'))
+            || self.are_round
+    }
+
     /// Whether the values are dollars or pounds without a point.
     pub(super) fn are_whole_dollars_or_pounds(&self) -> bool {
         self.units.iter().any(|unit| unit == "$" || unit == "£")
@@ -211,39 +241,36 @@ impl<'c> Numbers<'c> {
             && self.examples.concat().iter().all(|byte| b"0123456789-.".contains(byte))
     }
 
-    /// Whether a value looks like a printed float. The next one may have more digits, or an exponent.
-    pub(super) fn has_computed(&self, point: u8) -> bool {
-        self.examples.iter().any(|number| Digits::of(number, point).is_computed())
+    /// Whether a value has an exponent, or looks like a printed float. The next one may have more digits.
+    pub(super) fn may_widen(&self, point: u8) -> bool {
+        let mut digits = self.examples.iter().map(|number| Digits::of(number, point));
+        digits.any(|number| number.has_exponent || number.is_computed())
     }
 
-    /// The type that holds all values; text if none does.
+    /// The type that holds all values; text if none does. It is exact, unless printed floats are too far apart for a decimal.
     pub(super) fn ty(&self, point: u8) -> Type {
         let digits: Vec<_> =
             self.examples.iter().map(|example| Digits::of(example, point)).collect();
         let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);
-        let fit_floats = digits.iter().all(|number| {
-            let limit =
-                if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
-            number.significant <= if number.has_exponent { PRINTED_DIGITS } else { *limit }
-        });
         let scale = most(|number| number.fraction);
-        let is_too_long = most(|number| number.whole) + scale > DECIMAL_DIGITS;
-        if digits.iter().any(|number| number.has_exponent) || is_too_long {
-            let is_float = fit_floats
-                && self.survive_floats
-                && digits.iter().any(|number| number.has_exponent || number.is_computed());
-            return match is_float {
-                true => Type::Float,
-                false
-                    if is_too_long
-                        && scale > 0
-                        && most(|number| number.significant) <= DECIMAL_DIGITS =>
-                {
-                    Type::Numeric(0)
-                }
-                false if is_too_long => Type::Text,
-                false => Type::Decimal(scale as u8),
+        if most(|number| number.whole) + scale > DECIMAL_DIGITS {
+            let fits_float = |number: &Digits| {
+                let limit = if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
+                number.significant <= if number.has_exponent { PRINTED_DIGITS } else { *limit }
             };
+            let is_printed = |number: &Digits| {
+                number.is_computed() || number.has_exponent && number.significant >= *FLOAT_DIGITS.start()
+            };
+            let is_numeric = most(|number| number.significant) <= DECIMAL_DIGITS
+                && (scale > 0 || digits.iter().any(|number| number.has_exponent));
+            return match digits.iter().all(fits_float) && self.survive_floats && digits.iter().any(is_printed) {
+                true => Type::Float,
+                false if is_numeric => Type::Numeric(0),
+                false => Type::Text,
+            };
+        }
+        if digits.iter().any(|number| number.has_exponent) {
+            return Type::Decimal(scale as u8);
         }
         let fits_int = |number: &Vec<u8>| {
             let digits = number.iter().filter(|byte| byte.is_ascii_digit());

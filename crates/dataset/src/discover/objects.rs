@@ -14,6 +14,7 @@ use serde_json::value::RawValue;
 use super::columns::{Column, Columns, Contents};
 use super::depth::Depth;
 use super::excerpt::{self, Counted, Piece};
+use super::witnesses::Place;
 use crate::Error;
 use crate::sniff::sample::Findings;
 use crate::source::Source;
@@ -35,17 +36,20 @@ pub(super) fn read(
     let sizes = names.iter().map(|name| Ok((name.as_str(), size(name)?)));
     let sizes: Vec<_> = sizes.collect::<Result<_, Error>>()?;
     let mut top = Key::default();
-    let add = |_, piece: &Piece| {
-        let lines = piece.text.split_inclusive(|byte| *byte == b'\n');
-        let objects = lines.filter_map(|line| serde_json::from_slice(line).ok());
-        let rows = objects.map(|object| top.add_members(object, table, 0)).count() as u64;
+    let add = |file, piece: &Piece| {
+        let lines = (0..).zip(piece.text.split_inclusive(|byte| *byte == b'\n'));
+        let objects = lines.filter_map(|(at, line)| {
+            let place = Place { file, line: piece.line.map(|first| first + at) };
+            Some((serde_json::from_slice(line).ok()?, place))
+        });
+        let rows = objects.map(|(object, place)| top.add_members(object, (table, place), 0)).count() as u64;
         Counted { rows, bytes: memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1) }
     };
     let covered = excerpt::read((root, table), &sizes, BTreeSet::new(), depth, add)?;
     let mut columns = Columns::default();
     for member in top.members {
         match member.column.name.clone() {
-            name if name.is_empty() => found.warnings.push("left out: the empty key".to_owned()),
+            name if name.is_empty() => found.words.push("without the empty key".to_owned()),
             name => member.flatten(name.clone(), in_path(&name), &mut columns),
         }
     }
@@ -73,7 +77,7 @@ struct Key {
 }
 
 impl Key {
-    fn add_members(&mut self, Object(members): Object<'_>, table: &TableSchema, depth: usize) {
+    fn add_members(&mut self, Object(members): Object<'_>, within: (&TableSchema, Place), depth: usize) {
         for (position, (Text(key), value)) in members.into_iter().enumerate() {
             // Most objects have their keys in the same order.
             let usual = self.members.get(position).filter(|member| member.column.name == key);
@@ -85,11 +89,11 @@ impl Key {
                 self.members.push(Self { column, ..Self::default() });
                 self.members.len() - 1
             });
-            self.members[at].add(value.get(), table, depth + 1);
+            self.members[at].add(value.get(), within, depth + 1);
         }
     }
 
-    fn add(&mut self, json: &str, table: &TableSchema, depth: usize) {
+    fn add(&mut self, json: &str, (table, place): (&TableSchema, Place), depth: usize) {
         let nulls = table.files.null.as_deref().unwrap_or_default();
         match json.as_bytes().first() {
             Some(b'n') => return,
@@ -99,7 +103,7 @@ impl Key {
                 if !self.is_map
                     && let Ok(object) = serde_json::from_str(json)
                 {
-                    self.add_members(object, table, depth);
+                    self.add_members(object, (table, place), depth);
                     self.is_map = self.members.len() > NESTED_KEYS;
                 }
                 return;
@@ -108,11 +112,11 @@ impl Key {
             Some(b'"') => {
                 let Text(text) = serde_json::from_str(json).unwrap_or(Text(json.into()));
                 let text = if table.files.trims() { text.trim_matches([' ', '\t']) } else { &text };
-                self.column.add(text.as_bytes(), nulls);
+                self.column.add(text.as_bytes(), nulls, place);
             }
             _ => {
                 self.column.is_quoted = false;
-                self.column.add(json.as_bytes(), nulls);
+                self.column.add(json.as_bytes(), nulls, place);
             }
         }
         self.has_values = true;

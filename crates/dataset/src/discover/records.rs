@@ -10,10 +10,12 @@ use cortado_engine::TableSchema;
 use cortado_engine::csv::{ROW_END, Records};
 use cortado_protocol::job::FileSpec;
 
-use super::columns::{Columns, Contents};
+use super::alone::Alone;
+use super::columns::{Column, Columns, Contents};
 use super::depth::Depth;
-use super::excerpt::{self, Counted, Piece};
+use super::excerpt::{self, Counted, Piece, line_feeds};
 use super::first_line;
+use super::witnesses::Place;
 use crate::sniff::Look;
 use crate::sniff::quotes::Quoting;
 use crate::sniff::sample::Findings;
@@ -49,11 +51,8 @@ pub(super) fn read(
     if contents.has_blank_lines {
         found.warnings.push(BLANK_LINES.to_owned());
     }
-    found.warnings.extend(contents.renamed.iter().map(|(written, name)| {
-        format!(
-            "column '{written}' differs from another one only by its case, so it is called '{name}'"
-        )
-    }));
+    let renamed = contents.renamed.iter();
+    found.words.extend(renamed.map(|(written, name)| format!("'{written}' is called '{name}', since only its case sets it apart")));
     Ok(contents)
 }
 
@@ -82,8 +81,22 @@ fn collect(
         headers.iter().filter(|_| has_sheets).map(|file| text_cells(root, file, table));
     let text_cells = text_cells.collect::<Result<Vec<_>, _>>()?;
     let (is_list, mut has_blank_lines) = (columns.all().len() == 1, false);
+    // The number of the file that is being read, and its columns by their fields.
+    let mut own: Option<(usize, Vec<Column>)> = None;
+    let alone = (headers.len() > 1).then(|| Alone::new(table)).transpose()?;
+    let mut end_file = |own: Option<(usize, Vec<Column>)>| {
+        let Some((at, own)) = own else { return };
+        own.iter().zip(&places[at]).for_each(|(own, column)| columns.at(*column).absorb(own));
+        for (field, reading, witness) in alone.iter().flat_map(|alone| alone.readings(&own)) {
+            columns.at(places[at][field]).alone.entry(reading).or_insert(witness);
+        }
+    };
     let add = |at: usize, piece: &Piece| {
         let (file, mut rows) = (&headers[at], 0);
+        end_file(own.take_if(|(other, _)| *other != at));
+        let (_, own) = own.get_or_insert_with(|| {
+            (at, file.header[..places[at].len()].iter().map(|name| Column::named(name)).collect())
+        });
         let start = match piece.is_first {
             true => prologue::read((&piece.text, piece.is_last), &file.name, table)
                 .ok()
@@ -94,19 +107,21 @@ fn collect(
         quoting.add(&piece.text[..start], (&piece.text[start..], piece.is_last), file.header.len());
         let mut records = Records::new(table.files.dialect(), &piece.text[start..], piece.is_last);
         let fits = |record: &Vec<_>| [file.header.len(), places[at].len()].contains(&record.len());
-        for record in records
-            .by_ref()
-            .filter(fits)
-            .filter(|record| !(table.files.has_header() && repeats(record, &file.header)))
-        {
-            places[at]
-                .iter()
-                .zip(&record)
-                .for_each(|(column, value)| columns.at(*column).add(value, nulls));
+        let (mut line, mut end) = (piece.line.map(|first| first + line_feeds(&piece.text[..start])), start);
+        while let Some(record) = records.next() {
+            // Blank lines may stand before the record.
+            let text = &piece.text[end..start + records.position()];
+            let blank = text.len() - text.trim_ascii_start().len();
+            let place = Place { file: at, line: line.map(|line| line + line_feeds(&text[..blank])) };
+            (line, end) = (line.map(|line| line + line_feeds(text)), end + text.len());
+            if !fits(&record) || table.files.has_header() && repeats(&record, &file.header) {
+                continue;
+            }
+            own.iter_mut().zip(&record).for_each(|(column, value)| column.add(value, nulls, place));
             for (field, texts) in
                 text_cells.get(at).into_iter().flat_map(|cells| cells.range(..places[at].len()))
             {
-                columns.at(places[at][*field]).has_text_cells |= texts.contains(&*record[*field]);
+                own[*field].has_text_cells |= texts.contains(&*record[*field]);
             }
             rows += 1;
         }
@@ -118,6 +133,7 @@ fn collect(
     // No job would notice a text cell or a blank line outside of the sample.
     let depth = if has_sheets || is_list { Depth::AllRows } else { depth };
     let covered = excerpt::read((root, table), &sizes, with_news, depth, add)?;
+    end_file(own);
     // Delimiters at the end of all lines make no columns.
     while let [_, .., last] = columns.all()
         && covered.is_whole
@@ -132,6 +148,7 @@ fn collect(
         rows: covered.rows,
         is_whole: covered.is_whole,
         has_sheets,
+        are_sheets: has_sheets && look.samples.iter().all(|sample| sample.is_sheet),
         has_blank_lines,
         renamed,
         structs: Vec::new(),

@@ -1,11 +1,14 @@
 //! Recognises dates and timestamps, and how they are written.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use cortado_engine::{TimeReader, Type, parse_date};
 
+use super::columns::Column;
+
 /// Spellings of days besides ISO 8601. With hyphens, three short numbers may be a bank code.
-const DAYS: [&str; 17] = [
+const DAYS: [&str; 20] = [
     "%d/%m/%Y",
     "%m/%d/%Y",
     "%d.%m.%Y",
@@ -17,6 +20,9 @@ const DAYS: [&str; 17] = [
     "%d %b %Y",
     "%d-%b-%Y",
     "%d/%b/%Y",
+    "%d %b %y",
+    "%d-%b-%y",
+    "%d/%b/%y",
     "%b %d, %Y",
     "%b %d %Y",
     "%d/%m/%y",
@@ -101,6 +107,30 @@ pub(super) fn find_mixed<'v>(
     let has_one_order = ["%d", "%m", "%y"].into_iter().filter(|part| has_first(*part)).count() <= 1;
     (has_one_order && values.all(|value| needed.iter().any(|spelling| spelling.reads(value))))
         .then_some(needed)
+}
+
+/// How the columns that leave no doubt about it write days.
+pub(super) fn evident_days(columns: &[Column]) -> BTreeSet<&'static str> {
+    let only = |column: &Column| match find(column.values())[..] {
+        [only] => only.day(),
+        _ => None,
+    };
+    columns.iter().filter_map(only).collect()
+}
+
+/// The one of two spellings that other columns have.
+pub(super) fn shown(both: [&'static Spelling; 2], days: &BTreeSet<&str>) -> Option<&'static Spelling> {
+    let is_shown = |spelling: &&Spelling| spelling.day().is_some_and(|day| days.contains(day));
+    match Vec::from_iter(both.into_iter().filter(is_shown))[..] {
+        [shown] => Some(shown),
+        _ => None,
+    }
+}
+
+/// Whether a time says in which zone it is.
+pub(super) fn has_offset(value: &[u8]) -> bool {
+    let clock = value.iter().position(|byte| *byte == b':').map_or(&[][..], |at| &value[at..]);
+    clock.iter().any(|byte| b"+-Zz".contains(byte)) || clock.ends_with(b"UTC")
 }
 
 /// Whether a value is a date or a timestamp in any spelling.

@@ -102,6 +102,7 @@ pub(super) fn usual_type(column: &ColumnDescriptor) -> Result<Option<Wanted>, Un
     }
     Ok(Some(match (meaning(column)?, column.physical_type()) {
         (Meaning::Date, _) => Wanted::Date,
+        (Meaning::Timestamp(_, false), _) => Wanted::LocalTimestamp,
         (Meaning::Timestamp(..), _) | (_, Type::INT96) => Wanted::Timestamp,
         (Meaning::Uuid, _) => Wanted::Uuid,
         (Meaning::Decimal(scale), _) => Wanted::Decimal(scale),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::csv::ROW_END;
+use cortado_engine::sql::{Doubt, Doubted, quoted};
 use cortado_engine::{Filler, TableSchema};
 
 use super::sample::{Findings, Sample, counted};
@@ -29,13 +30,11 @@ pub(super) fn of_headers(table: &TableSchema, files: &[Scanned], found: &mut Fin
     });
     let empty = files.iter().filter(|file| file.spec.header.is_empty()).count() as u64;
     found.words.extend(words.chain((empty > 0).then(|| counted(empty, "empty file"))));
-    found
-        .warnings
-        .extend((0..table.columns.len()).filter_map(|column| renamed(table, column, files)));
+    found.doubts.extend((0..table.columns.len()).filter_map(|column| renamed(table, column, files)));
 }
 
-/// A warning if a file lacks a column, and has another one in its place.
-fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<String> {
+/// A doubt if a file lacks a column, and has another one in its place.
+fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<Doubt> {
     let field_in = |file: &Scanned| {
         file.layout.columns().iter().find(|(_, other)| *other == column).map(|(field, _)| *field)
     };
@@ -51,9 +50,12 @@ fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<Stri
         Some((&file.spec.name, other))
     })?;
     let name = &table.columns[column].name;
-    Some(format!(
-        "{file} has '{other}' where other files have '{name}', which is null there; if both are one column, rename it in the file"
-    ))
+    let advice = match table.files.is_discovered() {
+        true => format!("if both are one column, read coalesce({}, {}); if not, --types '{name}={}' confirms it", quoted(name), quoted(other), table.columns[column].ty.ty),
+        false => "rename it in the file, or give the plan both columns".to_owned(),
+    };
+    let message = format!("{file} has '{other}' where other files have '{name}', which would be null there; {advice}");
+    Some(Doubt::new(Doubted::Renamed(name.clone(), other.clone()), message))
 }
 
 fn of_folders(column: &str) -> String {

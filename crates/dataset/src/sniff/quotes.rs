@@ -2,13 +2,14 @@
 //! the usual reading rejects records.
 
 use cortado_engine::TableSchema;
+use cortado_engine::sql::Doubted;
 use cortado_engine::csv::{Dialect, Survey};
 
 use super::sample::{Findings, Sample};
 
 const BACKSLASH: u8 = b'\\';
-const JOINED: &str = "the only quoted fields span lines that would be rows by themselves; they are read as fields. If \
-                      nothing quotes, say quote = \"\"; quote = '\"' ends this warning";
+const JOINED: &str = "the only quoted fields span lines that would be rows by themselves; if nothing quotes, say --read \
+                      quote=, and if they are fields, --read 'quote=\"'";
 
 /// Decides by the starts of the files.
 pub(super) fn find(table: &mut TableSchema, samples: &[Sample], found: &mut Findings) {
@@ -78,11 +79,8 @@ impl Quoting {
         } else if may_not_quote && has_signs && is_better(self.unquoted) {
             table.files.quote = Some(None);
             found.add("quote", "", "nothing quotes");
-        } else if may_not_quote
-            && usual.joined > 0
-            && !found.warnings.iter().any(|warning| warning == JOINED)
-        {
-            found.warnings.push(JOINED.to_owned());
+        } else if may_not_quote && usual.joined > 0 {
+            found.doubt(Doubted::Rows, JOINED);
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use cortado_engine::csv::Records;
+use cortado_engine::sql::{Doubt, Doubted};
 use cortado_engine::{ColumnSchema, Layout, TableSchema};
 
 use crate::Error;
@@ -12,6 +13,9 @@ use crate::prologue;
 const MOST_RECORDS: usize = 1_000;
 /// At least so many of each file are, if it has them.
 const LEAST_RECORDS: usize = 50;
+
+/// What stands for a missing value more often than it names a column.
+pub(crate) const GAPS: [&str; 9] = ["NA", "N/A", "#N/A", "NaN", "None", "NULL", "\\N", "-", "?"];
 
 /// The start of a file's text, in the table's order of files.
 pub(crate) struct Sample {
@@ -31,10 +35,16 @@ pub(crate) struct Findings {
     pub(crate) keys: Vec<(&'static str, toml::Value)>,
     /// Their description for the user.
     pub(crate) words: Vec<String>,
+    /// What changes no amount, and is still worth a look.
     pub(crate) warnings: Vec<String>,
+    pub(crate) doubts: Vec<Doubt>,
 }
 
 impl Findings {
+    pub(crate) fn doubt(&mut self, about: Doubted, message: impl Into<String>) {
+        self.doubts.push(Doubt::new(about, message));
+    }
+
     pub(crate) fn add(
         &mut self,
         key: &'static str,

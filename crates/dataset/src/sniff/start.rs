@@ -82,7 +82,7 @@ pub(super) fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
     values > 0
 }
 
-/// A warning if a row begins with a byte-order mark, which the job's conversion leaves in its first value.
+/// A doubt if a row begins with a byte-order mark, which the job's conversion leaves in its first value.
 pub(super) fn marked_rows(table: &TableSchema, samples: &[Sample]) -> Option<String> {
     let is_marked = |sample: &&Sample| {
         let Some((layout, mut records)) = sample.records(table) else { return false };

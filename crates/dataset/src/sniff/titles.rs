@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{Dialect, Records};
+use cortado_engine::sql::Doubted;
 
 use super::delimiter::CANDIDATES;
 use super::preamble::{self, Above, Found};
@@ -22,7 +23,7 @@ pub(super) fn find(
     found: &mut Findings,
 ) -> Result<Option<u64>, Error> {
     let delimiters = table.files.delimiter.map_or_else(|| CANDIDATES.to_vec(), |said| vec![said]);
-    let mut warning = None;
+    let mut doubt = None;
     let mut of_file = |sample: &Sample| {
         let dialect = |delimiter: &u8| Dialect { delimiter: *delimiter, ..table.files.dialect() };
         let readings =
@@ -35,13 +36,16 @@ pub(super) fn find(
             below.max().filter(|header| header.fields + 1 >= usual.fields && header.lines > titles);
         let Some(Found { lines, above, .. }) = below else { return Some(titles) };
         let (name, count) = (&sample.name, counted(lines, "line"));
-        warning = warning.take().or(match above {
+        doubt = doubt.take().or(match above {
             Above::Keys => None,
             Above::Values => Some(format!(
-                "{name} has {count} above its header, which are left out, but may be rows; --read skip=0 keeps them, and skip={lines} ends this warning"
+                "{name}, line {}: the {count} above this header may be rows; --read skip={lines} leaves them out, and --read skip=0 keeps them",
+                lines + 1
             )),
             Above::Table => Some(format!(
-                "{name} seems to have another header below {count}; --read skip={lines} reads from there, and skip={titles} ends this warning"
+                "{name}, line {}: this line looks like a header, too; --read skip={lines} reads from there, and --read skip={titles} from line {}",
+                lines + 1,
+                titles + 1
             )),
         });
         Some(if above == Above::Table { titles } else { lines })
@@ -50,7 +54,7 @@ pub(super) fn find(
     let Some((first, lines)) = counts.next() else { return Ok(None) };
     match counts.find(|(_, other)| *other != lines) {
         None => {
-            found.warnings.extend(warning);
+            doubt.into_iter().for_each(|message| found.doubt(Doubted::Rows, message));
             Ok(Some(lines).filter(|lines| *lines > 0))
         }
         Some((name, other)) => Err(Error::BadInput(format!(

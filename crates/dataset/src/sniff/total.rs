@@ -1,4 +1,4 @@
-//! Warns of a row that looks like the total of others. It is read all the same: a customer may be called so.
+//! Finds a row that looks like the total of others. Only the user knows whether it is one: a customer may be called so.
 
 use std::borrow::Cow;
 
@@ -38,21 +38,27 @@ const LABELS: [&str; 22] = [
 
 type Record<'t> = Vec<Cow<'t, [u8]>>;
 
-/// The warnings about a table's files, unless the table says `footer`.
-pub(super) fn warnings(table: &TableSchema, samples: &[Sample]) -> Vec<String> {
+/// The doubt about such a row in a table's files, unless the table says `footer`.
+pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Option<String> {
+    const AS_ROW: &str = "--read footer=0 reads it like the others";
     if table.files.footer.is_some() {
-        return Vec::new();
+        return None;
     }
-    let files = samples.iter().filter(|sample| ends_with_total(table, sample) == Some(true));
-    let files = some_of(files.map(|sample| &sample.name));
-    let last = (!files.is_empty()).then(|| {
-        format!("the last row of {files} looks like a total, and is read like the others; footer = 1 leaves it out, footer = 0 ends this warning")
-    });
     let earlier = samples.iter().find_map(|sample| {
         let (label, file) = (earlier_total(table, sample)?, &sample.name);
-        Some(format!("the row '{label}' of {file} looks like a total, and is read like the others; leave it out in the query. footer = 0 ends this warning"))
+        Some(format!("{file}: the row '{label}' looks like a total; {AS_ROW}, so that a condition can leave it out"))
     });
-    last.into_iter().chain(earlier).collect()
+    let (with, without): (Vec<_>, Vec<_>) =
+        samples.iter().partition(|sample| ends_with_total(table, sample) == Some(true));
+    let files = some_of(with.iter().map(|sample| &sample.name));
+    earlier.or_else(|| match without.first() {
+        _ if with.is_empty() => None,
+        None => Some(format!("{files}: the last row looks like a total; --read footer=1 leaves it out, and {AS_ROW}")),
+        Some(other) => Some(format!(
+            "{files}: the last row looks like a total, and that of {} does not; {AS_ROW}, so that a condition can leave it out",
+            other.name
+        )),
+    })
 }
 
 /// The label of a row before the last one that has the sum of all others, or of those above or below it up to the next label.

@@ -33,7 +33,11 @@ pub(super) fn text<'v>(
         DataRef::Error(error) => error.to_string().into(),
         DataRef::Int(value) => value.to_string().into(),
         DataRef::Float(value) => {
-            number(*value, &codes(format), ty).replace('.', point.encode_utf8(&mut [0; 4])).into()
+            let mut codes = codes(format);
+            if conversion >= Conversion::V3 && codes.contains('%') {
+                codes.clear();
+            }
+            number(*value, &codes, ty).replace('.', point.encode_utf8(&mut [0; 4])).into()
         }
         DataRef::DateTime(value) => time(value, &codes(format), ty, conversion).into(),
     })

@@ -30,7 +30,8 @@ fn a_type_holds_all_values_unchanged() {
         ("1.5", "20.25", "decimal(2)"),
         ("$1.50", "$20", "decimal(2)"),
         ("1", "9223372036854775808", "decimal(0)"),
-        ("1.5", "2e-3", "float64"),
+        ("1.5", "2e-3", "decimal(3)"),
+        ("1.2345678901234567e-30", "1e20", "float64"),
         ("0.123456789012345678", "9.0E-20", "decimal(21)"),
         ("\"$1,200\"", "$950", "int"),
         ("10.100.200.201", "10.100.200.202", "text"),
@@ -52,7 +53,7 @@ fn a_type_holds_all_values_unchanged() {
 }
 
 #[test]
-fn a_column_in_doubt_stays_text_and_a_warning_names_the_option() {
+fn a_column_in_doubt_stays_text_and_its_doubt_names_the_option() {
     for (one, other, option) in [
         ("01/02/2024", "03/04/2024", "--types 'v=date(%d/%m/%Y)'"),
         ("24/01/15", "23/12/30", "--types 'v=date(%y/%m/%d)'"),
@@ -63,7 +64,7 @@ fn a_column_in_doubt_stays_text_and_a_warning_names_the_option() {
     ] {
         let found = of_csv(&format!("k,v\na,{one}\nb,{other}\n"));
         assert_eq!(columns(&found), "k text, v text");
-        assert!(found.warnings.concat().contains(option), "{:?}", found.warnings);
+        assert!(found.remarks.doubts[0].message.contains(option), "{:?}", found.remarks);
     }
 }
 
@@ -104,7 +105,7 @@ fn no_column_of_codes_turns_the_point_of_another_into_thousands_in_silence() {
     let found = of_csv("host,load\n10.101.102.103,1.250\n172.116.104.230,2.500\n");
     assert_eq!(columns(&found), "host text, load decimal(3)");
     let found = of_csv("build,load\n1.101.102,1.250\n2.116.104,2.500\n");
-    assert!(found.warnings.concat().contains("'load' has 2.500"), "{:?}", found.warnings);
+    assert!(found.remarks.doubts[0].message.contains("'load' has 2.500"), "{:?}", found.remarks);
 }
 
 #[test]

@@ -15,6 +15,7 @@ use cortado_types::{ColumnType, Language, Type};
 
 use super::types::{Keying, Pipeline, Shape};
 use crate::keys::KeyScans;
+use crate::max_rejects::MaxRejects;
 use crate::names::RECEIPT_FILE;
 use crate::view::ranges::Ranges;
 
@@ -26,6 +27,8 @@ pub(crate) struct Compiled {
     /// `None` for a TOML plan.
     pub(crate) language: Option<Language>,
     pub(super) warnings: BTreeSet<String>,
+    /// What a TOML plan says about its rejected rows.
+    pub(super) max_rejects: Option<MaxRejects>,
     pub(crate) found: Findings,
     /// The name of something in it that older rules do not know.
     pub(super) needs_rules_2: Option<String>,

@@ -11,7 +11,7 @@ use cortado_types::{Language, Type};
 use serde::{Deserialize, Serialize};
 
 use super::compiled::{Compiled, Planned, check_output};
-use super::file_types;
+use super::{doubts, file_types};
 use super::push_into_upload::{Chain, Uploads};
 use super::types::{LIST_LIMIT, Shape};
 
@@ -42,8 +42,8 @@ pub(crate) fn write(
         _ => work.clone(),
     };
     let plan_new = || {
-        let (mut planned, named) =
-            file_types::settle(catalog, &|catalog: &Catalog| plan(name, &work, catalog))?;
+        let settled = file_types::settle(catalog, &|catalog: &Catalog| plan(name, &work, catalog));
+        let (mut planned, named) = doubts::check(&work, catalog, settled)?;
         if catalog.language == Language::V1 {
             let until = |fault| format!("this job keeps the meaning of release 0.1, which {fault}");
             planned.0.warnings.extend(corrections(&work, catalog).into_iter().map(until));

@@ -1,4 +1,5 @@
-//! The first row with which a job of SQL fails: a value does not fit its column, or an expression can't be computed.
+//! The first row with which a job of SQL fails: it is malformed, a value does not fit its column, or an expression can't be
+//! computed.
 //!
 //! Invariant: the row is the first one by table, file and line, however the files were cut into batches.
 
@@ -8,6 +9,7 @@ use cortado_formats::decode::{Problem, ValueProblem, has_columns, is_code};
 use cortado_formats::schema::{ColumnSchema, Format, Layout, TableSchema};
 use cortado_logical::StoredColumn;
 use cortado_protocol::job::BatchHeader;
+use cortado_protocol::limits::RECORD_BYTES;
 use cortado_types::decimal::{self, MAX_DIGITS};
 use cortado_types::{Diagnostic, SqlState, Type, float, instant, unit};
 use serde::{Deserialize, Serialize};
@@ -38,7 +40,9 @@ impl Failure {
         table.files.discovered.as_ref()?;
         let fails = |(start, problem): &&(u32, Problem)| match problem {
             Problem::Value { .. } | Problem::Arithmetic { .. } => true,
-            _ => is_misquoted(table, payload, (*start as usize, *problem)),
+            _ if problem.is_no_data() => false,
+            _ if table.files.is_strict => true,
+            _ => is_misquoted(table, *problem, &rejected_row(table, payload, (*start as usize, *problem))),
         };
         let failing = problems.iter().filter(fails);
         let &(start, problem) = failing.min_by_key(|(start, _)| *start)?;
@@ -54,6 +58,13 @@ impl Failure {
         let mut text = match problem {
             Problem::Value { column, .. } => value((table, layout), record, column),
             _ => rejected_row(table, record, (0, problem)),
+        };
+        // A receipt does not tell great numbers of fields apart.
+        let problem = match (problem, Records::new(table.files.dialect(), record, true).next()) {
+            (Problem::Fields { expected, .. }, Some(fields)) if table.files.is_strict => {
+                Problem::Fields { expected, found: fields.len() }
+            }
+            _ => problem,
         };
         text.truncate(SHOWN_BYTES + 1);
         let line = header.first_line.saturating_add(lines);
@@ -96,16 +107,51 @@ impl Failure {
                 SqlState::WRONG_GUESS
             }
             Problem::Value { .. } => SqlState::INVALID_TEXT,
-            Problem::Fields { .. } | Problem::Unclosed | Problem::AfterQuote => {
+            // The quote that would tell may be in the part that was cut.
+            problem
+                if is_misquoted(table, problem, if self.text.len() > SHOWN_BYTES { b"\"" } else { &self.text }) =>
+            {
                 let place = self.place(table, file);
                 return SqlState::WRONG_GUESS.with(format!(
                     "{place}: the row is quoted in another way than the sample; say how with \
                      --read quote=… or --read escape=…"
                 ));
             }
+            Problem::Fields { .. } | Problem::Unclosed | Problem::AfterQuote | Problem::TooLong => {
+                return SqlState::INVALID_TEXT.with(self.malformed(table, file));
+            }
             _ => SqlState::INVALID_ARGUMENT,
         };
         code.with(self.sentence(table, file))
+    }
+
+    fn malformed(&self, table: &TableSchema, file: &str) -> String {
+        let row = shown(self.text.trim_ascii_end());
+        let (cause, advice) = match self.problem {
+            Problem::Fields { .. } if table.files.is_converted() => {
+                ("it is not one JSON object".to_owned(), "")
+            }
+            Problem::Fields { expected, found } => (
+                format!("expected {expected} fields, found {found}"),
+                if found > expected {
+                    "; a value with the delimiter needs quotes"
+                } else {
+                    "; --read footer=1 leaves a last line out"
+                },
+            ),
+            Problem::Unclosed => {
+                ("a quote is never closed".to_owned(), "; if nothing quotes, say --read quote=")
+            }
+            Problem::AfterQuote => {
+                ("text follows a closing quote".to_owned(), "; if nothing quotes, say --read quote=")
+            }
+            _ => (format!("it is longer than {RECORD_BYTES} bytes"), ""),
+        };
+        let row = if table.files.is_converted() { String::new() } else { format!(": {row}") };
+        format!(
+            "{}: the row is malformed ({cause}){row}{advice}. --max-rejects 1 leaves out one such row",
+            self.place(table, file)
+        )
     }
 
     fn place(&self, table: &TableSchema, file: &str) -> String {
@@ -196,7 +242,7 @@ impl Failure {
 }
 
 /// Whether a rejected record may show that the files quote or escape otherwise than their sample.
-fn is_misquoted(table: &TableSchema, payload: &[u8], (start, problem): (usize, Problem)) -> bool {
+fn is_misquoted(table: &TableSchema, problem: Problem, row: &[u8]) -> bool {
     let files = &table.files;
     files.is_sampled
         && files.checks_csv()
@@ -204,9 +250,7 @@ fn is_misquoted(table: &TableSchema, payload: &[u8], (start, problem): (usize, P
         && files.escape.is_none()
         && match problem {
             Problem::Unclosed | Problem::AfterQuote => true,
-            Problem::Fields { .. } => rejected_row(table, payload, (start, problem))
-                .iter()
-                .any(|byte| b"\"\\".contains(byte)),
+            Problem::Fields { .. } => row.iter().any(|byte| b"\"\\".contains(byte)),
             _ => false,
         }
 }

@@ -278,8 +278,13 @@ fn shelves_keep_their_bytes() {
 #[test]
 fn a_view_keeps_the_revision_of_its_dialect() {
     let query = total("CASE WHEN count(*) > 0 THEN interval(0) '1.7 seconds' END::text AS n", "");
-    for (is_revised, expected) in [(false, "acme,00:00:01.7"), (true, "acme,00:00:02")] {
-        let settings = Settings { dialect: Dialect::Postgres, zone: None, is_revised };
+    let of = |dialect| Settings { dialect, ..Settings::default() };
+    for (settings, expected) in [
+        (of(Dialect::Postgres02), "acme,00:00:01.7"),
+        (of(Dialect::Postgres03), "acme,00:00:02"),
+        (of(Dialect::Postgres), "acme,00:00:02"),
+        (Settings { zone: Some("Asia/Tokyo".to_owned()), ..Settings::INITIAL }, "acme,00:00:02"),
+    ] {
         let draft =
             Draft::new(&Query::new(&query), &Catalog { settings: settings.clone(), ..catalog() });
         let definition = draft.unwrap().define(Vec::<&[u8]>::new()).unwrap();

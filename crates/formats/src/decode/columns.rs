@@ -52,7 +52,7 @@ impl ColumnReader<'_> {
         valid_utf8: bool,
         on_problem: impl FnMut(usize, ValueProblem),
     ) -> Column {
-        if self.files.trims() {
+        if self.dialect.trim {
             spans.iter_mut().for_each(|span| *span = self.trimmed(*span, texts));
         }
         let converted = self.files.is_converted();

@@ -19,7 +19,8 @@ pub struct FileTable {
     /// A guessed text had no value in the sample. Rules 3 add `null` for the words of one column, `empty` for a column
     /// without any value, `point` and `thousands` for its own separators, and a list of formats, which stand beside
     /// ISO 8601. A text may have the description that it gets `otherwise`, in a statement that can't take a text. A
-    /// query may see a text `as` `"jsonb"` or as an array such as `"int[]"`.
+    /// query may see a text `as` `"jsonb"` or as an array such as `"int[]"`. Timestamps without offsets are `local`, and
+    /// values with blanks around them need `trim`.
     pub columns: Vec<(String, toml::Value)>,
     /// About how many rows they have. It only guides the order of joins.
     pub rows: u64,
@@ -34,6 +35,40 @@ pub struct FileRemarks {
     pub currencies: Vec<String>,
     /// The structs whose fields are columns. A query that names one gets all of it as `jsonb`.
     pub structs: Vec<String>,
+    /// What may be meant otherwise than it is described.
+    pub doubts: Vec<Doubt>,
+}
+
+/// Something in the files that has two readings. It fails a statement that depends on it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Doubt {
+    pub about: Doubted,
+    /// It names the file, the cause, and the option that decides.
+    pub message: String,
+}
+
+/// What depends on a [`Doubt`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Doubted {
+    /// Every statement: it is open which lines are rows.
+    Rows,
+    /// A statement that names no column. One that does has confirmed the header.
+    Header,
+    /// A statement that takes all columns, since one of them can't be read.
+    Wildcard,
+    /// A statement that reads this column, unless it takes the column's characters.
+    Column(String),
+    /// A statement that stores this column as integers.
+    Integers(String),
+    /// A statement that reads the first of these columns without the second, which some files have in its place.
+    Renamed(String, String),
+}
+
+impl Doubt {
+    #[must_use]
+    pub fn new(about: Doubted, message: impl Into<String>) -> Self {
+        Self { about, message: message.into() }
+    }
 }
 
 impl FileTable {
@@ -43,6 +78,10 @@ impl FileTable {
     pub const COLUMNS: usize = 1_024;
     /// The option of rules 3 that sets [`FileOptions::is_sampled`].
     pub const SAMPLED: &str = "sampled";
+    /// The option that sets [`FileOptions::is_strict`].
+    pub const STRICT: &str = "strict";
+    /// The key of a column whose timestamps have no offsets.
+    pub const LOCAL: &str = "local";
 
     /// The table with the columns at these positions, in this order. Its name is the pattern in single quotes.
     ///
@@ -57,6 +96,7 @@ impl FileTable {
         }
         let mut options = self.options.clone();
         let is_sampled = options.remove(Self::SAMPLED).is_some();
+        let is_strict = options.remove(Self::STRICT).is_some();
         let options = read(&options, "--read", |options| {
             options.only(&files::KEYS)?;
             FileOptions::parse(options, None, None)
@@ -78,7 +118,9 @@ impl FileTable {
                     "point",
                     "thousands",
                     "otherwise",
+                    "trim",
                     Self::AS,
+                    Self::LOCAL,
                 ];
                 tables::column(column.clone(), &entry.required("type")?, &keys)
             });
@@ -89,7 +131,7 @@ impl FileTable {
         files.units.retain(|(unit, _)| {
             columns.iter().any(|column| column.name == *unit && column.is_numeric())
         });
-        files.is_sampled = is_sampled;
+        (files.is_sampled, files.is_strict) = (is_sampled, is_strict);
         files.discovered = Some(self.columns.iter().map(|(name, _)| name.clone()).collect());
         Ok(TableSchema { name, pattern: self.pattern.clone(), columns, files })
     }

@@ -121,7 +121,7 @@ impl Compression {
 
 /// A version of the way in which clients turn files into batches. Nodes read the batches of all versions alike, but a job
 /// that continues must get the bytes that it got before.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Conversion {
     /// That of TOML plans, and of plans of SQL that name no other.
     #[default]
@@ -129,6 +129,8 @@ pub enum Conversion {
     /// It drops byte-order marks at the starts of lines, ends a line between objects of JSON, and reads W3C logs. A cell
     /// keeps the time that its format hides.
     V2,
+    /// A cell that shows a percentage gives the number that it holds.
+    V3,
 }
 
 impl Conversion {
@@ -187,6 +189,8 @@ pub struct FileOptions {
     pub discovered: Option<Arc<[String]>>,
     /// Whether only some rows were seen for these options and the types. A row that may contradict them fails the job.
     pub is_sampled: bool,
+    /// Whether a malformed row fails the job, and is not only rejected.
+    pub is_strict: bool,
 }
 
 impl FileOptions {

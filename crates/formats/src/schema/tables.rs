@@ -47,6 +47,8 @@ pub struct ColumnSchema {
     pub is_guessed: bool,
     /// The words that mean null in this column only, which has no texts.
     pub(crate) nulls: Vec<String>,
+    /// Whether blanks around its values do not count, although they do in other columns.
+    pub(crate) trims: bool,
     /// How its numbers are written, if that differs from the table.
     spelling: Option<Spelling>,
 }
@@ -242,11 +244,12 @@ pub(super) fn column(
     value: &Value<'_>,
     keys: &[&str],
 ) -> Result<ColumnSchema, PlanError> {
-    let (mut is_guessed, mut nulls, mut spelling) = (false, Vec::new(), None);
+    let (mut is_guessed, mut trims, mut nulls, mut spelling) = (false, false, Vec::new(), None);
     let (ty_value, format, zone) = if value.is_table() {
         let table = value.table()?;
         table.only(keys)?;
         is_guessed = table.optional("guessed").map_or(Ok(false), |guessed| guessed.truth())?;
+        trims = table.optional("trim").map_or(Ok(false), |trim| trim.truth())?;
         nulls = table.optional("null").as_ref().map_or(Ok(nulls), files::null_words)?;
         if let Some(point) = table.optional("point") {
             let decimal = files::decimal_separator(&point)?;
@@ -300,6 +303,7 @@ pub(super) fn column(
         zone,
         is_guessed,
         nulls,
+        trims,
         spelling,
     })
 }

@@ -2,8 +2,7 @@
 
 use std::sync::Mutex;
 
-use cortado_sdk::Error;
-use cortado_session::{Event, Listener, Observer, Progress, check_accepted, lock};
+use cortado_session::{Event, Listener, Observer, Progress, lock};
 
 use super::outcome::{Remarks, SqlCut};
 
@@ -11,8 +10,6 @@ use super::outcome::{Remarks, SqlCut};
 #[derive(Default)]
 pub(super) struct Notes {
     pub(super) remarks: Mutex<Remarks>,
-    /// Why the statement counts as failed although its job is done.
-    pub(super) failure: Mutex<Option<Error>>,
     /// The notes, the warnings and the rejected rows of the statements before.
     earlier: Mutex<(usize, usize, u64)>,
 }
@@ -50,9 +47,6 @@ impl Listener for Notes {
                 remarks.receipt = Some(receipt.sentence());
                 remarks.rejected_rows +=
                     receipt.tables.iter().map(|table| table.rows_rejected).sum::<u64>();
-                if let Err(error) = check_accepted(receipt) {
-                    *lock(&self.failure) = Some(error);
-                }
             }
             Event::Cut { stream, cut, batches } => {
                 let (stream, cut) = (stream.to_owned(), cut.to_owned());

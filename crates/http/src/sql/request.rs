@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
+use cortado_engine::MaxRejects;
 use cortado_engine::sql::{Parameter, bytes_beside_rows};
 use cortado_session::{Options, Reading};
 use serde::Deserialize;
@@ -54,6 +55,9 @@ pub(super) struct SqlRequest {
     #[serde(default)]
     #[schema(value_type = Object)]
     read: toml::Table,
+    /// How many malformed rows of files are left out, like `--max-rejects`. With more, a statement fails.
+    #[serde(default)]
+    max_rejects: u32,
 }
 
 /// The same without all that takes memory.
@@ -75,7 +79,7 @@ impl SqlRequest {
     pub(super) fn read(body: &[u8]) -> Result<(String, Options), Refused> {
         let text = str::from_utf8(body).map_err(|_| Refused::bad("the body is no UTF-8 text"))?;
         let text = text.trim_start_matches('\u{feff}');
-        let Self { sql, parameters, types, read } = if text.trim_start().starts_with('{') {
+        let Self { sql, parameters, types, read, max_rejects } = if text.trim_start().starts_with('{') {
             if text.len() > BODY_BYTES
                 && serde_json::from_str(text)
                     .map_or(true, |RawSql { sql }| text.len() - sql.get().len() > BODY_BYTES)
@@ -100,6 +104,7 @@ impl SqlRequest {
             parameters: parameters.collect::<Result<_, _>>()?,
             types: types.into_iter().collect(),
             read: read.into_iter().map(reading).collect(),
+            max_rejects: MaxRejects::Rows(max_rejects.into()),
             ..Options::default()
         };
         Ok((sql, options))

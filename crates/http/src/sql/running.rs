@@ -121,7 +121,7 @@ impl Running {
         }
         let (job, error) = (lock(&notes.remarks).job.clone(), answer.as_ref().err());
         note_end(&self.site, &self.caller, script, at, began.elapsed(), job.as_deref(), error);
-        lock(&notes.failure).take().map_or(answer, Err)
+        answer
     }
 }
 

@@ -14,7 +14,6 @@ use super::ready::Ready;
 use super::{OwnLoad, Runner};
 use crate::job::Job;
 use crate::listener::Unresumable;
-use crate::rejects::check_accepted;
 use crate::tables::{Step, Table};
 use crate::work::PLAN;
 use crate::{Kind, Run, StatementContext, Transaction};
@@ -106,7 +105,6 @@ impl Run<'_> {
         };
         let (prepared, done) =
             self.with(cx).compute(ready).await.map_err(|error| with_digits(error, table))?;
-        check_accepted(&done.receipt)?;
         for files in done.receipt.tables.iter().take(prepared.plan.tables().len()) {
             self.runner.intake.files =
                 self.runner.intake.files.wrapping_add(content_hash(files.content_hash.as_bytes()));

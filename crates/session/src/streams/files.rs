@@ -9,7 +9,6 @@ use cortado_engine::sql::{Query, StreamTarget, Target, TargetColumn, Work, quote
 use cortado_sdk::{Error, blocking};
 use cortado_stream::{Assigner, Column, Columns};
 
-use crate::rejects::check_accepted;
 use crate::work::columns_of;
 use crate::{Rows, Run, StatementContext};
 
@@ -76,7 +75,6 @@ pub(crate) async fn write_events(
     let query =
         Query::generated(format!("SELECT {} {from}{}", selected(&found), order(&found, columns)));
     let rows = run.query(Work::Rows(Target { stream, ..Target::default() }, query)).await?;
-    rows.receipt.as_deref().map_or(Ok(()), check_accepted)?;
     let tables = rows.receipt.iter().flat_map(|receipt| &receipt.tables);
     let (rejected, columns, to) =
         (tables.map(|table| table.rows_rejected).sum(), columns.clone(), to.to_owned());

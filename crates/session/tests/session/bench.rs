@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use cortado_sdk::Error;
 use cortado_session::{
-    Answer, Event, Listener, Observer, Options, Progress, Rows, Script, Session,
+    Answer, Event, Listener, Observer, Options, Progress, Reading, Rows, Script, Session,
 };
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -23,6 +23,7 @@ pub(crate) async fn run(
 
 pub(crate) struct Bench {
     pub(crate) folder: TempDir,
+    pub(crate) options: Options,
     warnings: Mutex<String>,
 }
 
@@ -32,12 +33,24 @@ impl Bench {
         files
             .iter()
             .for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
-        Self { folder, warnings: Mutex::default() }
+        let options = Options { data: folder.path().into(), ..Options::default() };
+        Self { folder, options, warnings: Mutex::default() }
+    }
+
+    /// The same with `--read KEY=VALUE`.
+    pub(crate) fn reading(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
+        self.options.read.push(Reading { pattern: None, key: key.to_owned(), value: value.into() });
+        self
+    }
+
+    /// The same with `--types COLUMN=TYPE`.
+    pub(crate) fn typing(mut self, column: &str, ty: &str) -> Self {
+        self.options.types.push((column.to_owned(), ty.to_owned()));
+        self
     }
 
     pub(crate) fn answer(&self, sql: &str) -> Result<Answer, Error> {
-        let mut session =
-            Session::in_process(Options { data: self.folder.path().into(), ..Options::default() });
+        let mut session = Session::in_process(self.options.clone());
         Runtime::new().unwrap().block_on(run(&mut session, sql, self))
     }
 
@@ -46,6 +59,13 @@ impl Bench {
             Ok(Answer::Rows(rows)) => rows,
             other => panic!("{sql}: {other:?}"),
         }
+    }
+
+    /// Checks that a statement fails, and some parts of its error.
+    #[track_caller]
+    pub(crate) fn fails(&self, sql: &str, parts: &[&str]) {
+        let error = self.answer(sql).expect_err(sql).to_string();
+        assert!(parts.iter().all(|part| error.contains(part)), "{sql}: {error}");
     }
 
     /// Checks the rows of the last statement, with blanks between them, and a part of the warnings or that there is none.

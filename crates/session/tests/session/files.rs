@@ -94,15 +94,11 @@ fn small_files_are_read_as_they_are_meant() {
         ("k,v\ra,1\rb,2\n", "sum(v)", "3", None),
         ("[\n {\"v\": 2},\n {\"v\":\n 4}\n]\n", "sum(v)", "6", None),
         ("k,v\nNULL,9.50\nb,NULL\n", "count(k), count(v), sum(v)", "2,1,9.50", None),
-        ("ann,\nbob,3\n", "count(*)", "1", Some("may be a row")),
-        ("ann,NA\nbob,3\n", "count(*)", "1", Some("may be a row")),
-        ("ann,Oslo\nbob,Oslo\n", "count(*)", "1", Some("may be a row")),
         ("year,NA,EU\n2024,3,4\n", "sum(NA)", "3", None),
         (",name\n0,ann\n", "count(name)", "1", None),
-        ("name,,\nann,a,b\nbob,c,d\n", "count(*)", "1", Some("left out as a title")),
-        ("ann,10:30\nbob,11:30\n", "count(*)", "2", Some("looks like data")),
-        ("ann,NULL\nbob,3\n", "count(*)", "2", Some("looks like data")),
-        ("a@example.com\nb@example.com\n", "count(*)", "2", Some("looks like data")),
+        ("ann,10:30\nbob,11:30\n", "count(*)", "2", None),
+        ("ann,NULL\nbob,3\n", "count(*)", "2", None),
+        ("a@example.com\nb@example.com\n", "count(*)", "2", None),
         ("k,v\na,9.50\nb,NULL\n", "sum(nullif(v, 'NULL')::decimal(9, 2))", "9.50", None),
         ("k,v\na,2024-01-31\nb,2/28/2024\n", "count_if(v LIKE '%/%')", "1", None),
         ("v\nw\n\nx\n", "count(*)", "2", Some("blank lines")),
@@ -112,9 +108,21 @@ fn small_files_are_read_as_they_are_meant() {
             "4820.003",
             None,
         ),
-        ("k,v\na,13/01/2024\nb,01/14/2024\n", "min(v)", "01/14/2024", Some("several spellings")),
     ] {
         Bench::with(&[("a", text)]).expect(&format!("SELECT {list} FROM 'a'"), rows, warning);
+    }
+}
+
+#[test]
+fn small_files_that_may_be_meant_otherwise_are_refused() {
+    for (text, list, cause) in [
+        ("ann,\nbob,3\n", "count(*)", "the header or a row"),
+        ("ann,NA\nbob,3\n", "*", "the header or a row"),
+        ("ann,Oslo\nbob,Oslo\n", "count(*)", "the header or a row"),
+        ("name,,\nann,a,b\nbob,c,d\n", "count(*)", "may be a title"),
+        ("k,v\na,13/01/2024\nb,01/14/2024\n", "min(v)", "several spellings"),
+    ] {
+        Bench::with(&[("a", text)]).fails(&format!("SELECT {list} FROM 'a'"), &[cause]);
     }
 }
 
@@ -122,25 +130,12 @@ fn small_files_are_read_as_they_are_meant() {
 fn the_types_of_workbooks_and_of_parquet_count() {
     let (bench, data) =
         (Bench::with(&[]), concat!(env!("CARGO_MANIFEST_DIR"), "/../dataset/tests/data"));
-    bench.expect(
-        &format!("SELECT section FROM '{data}/sections.xlsx'"),
-        "1.1 1.10",
-        Some("as the workbook says"),
-    );
+    bench.expect(&format!("SELECT section::text FROM '{data}/sections.xlsx'"), "1.1 1.10", None);
     let cells = |list| format!("SELECT {list} FROM '{data}/cells.xlsx'");
-    bench.expect(&cells("*"), "TRUE,2024/01/13,1.10,true", Some("as the workbook says"));
-    bench.expect(&cells("flag, year(day), part"), "TRUE,2024,1.10", Some("as the workbook says"));
-    bench.expect(&cells("day, part * 2"), "2024/01/13,2.20", Some("as the workbook says"));
-    bench.expect(
-        &format!("SELECT sum(done) FROM '{data}/sections.xlsx'"),
-        "57",
-        Some("7% is read as 7"),
-    );
-    bench.expect(
-        &format!("SELECT count(*), sum(v) FROM '{data}/nan.parquet'"),
-        "2,1.5",
-        Some("NaN"),
-    );
+    bench.expect(&cells("*"), "true,2024-01-13,1.10,true", None);
+    bench.expect(&cells("upper(day), upper(part)"), "2024/01/13,1.10", None);
+    bench.expect(&format!("SELECT sum(done) FROM '{data}/sections.xlsx'"), "0.57", None);
+    bench.expect(&format!("SELECT count(*), sum(v) FROM '{data}/nan.parquet'"), "2,1.5", None);
 }
 
 #[test]
@@ -158,13 +153,8 @@ fn the_sample_decides_no_name_and_no_mistake() {
     let bench = large("a.ndjson", ["", r#"{"a":1,"note":"…"}"#, r#"{"a":2,"n":"z"}"#]);
     bench.expect("SELECT a + 1 AS n FROM 'a.ndjson' WHERE n IS NOT NULL", "3", None);
     let bench = large("a.csv", ["v,d,note\n", "1,2024-01-31,…", "x,2024-01-31 10:00,…"]);
-    for condition in ["v = 'x'", "d > '2024-01-31 09:00'"] {
-        bench.expect(
-            &format!("SELECT count(*) FROM 'a.csv' WHERE {condition}"),
-            "1",
-            Some("among numbers"),
-        );
-    }
+    bench.expect("SELECT count(*) FROM 'a.csv' WHERE d > '2024-01-31 09:00'", "1", None);
+    bench.fails("SELECT count(*) FROM 'a.csv' WHERE v = 'x'", &["a.csv, line 92", "among numbers"]);
 }
 
 #[test]
@@ -174,10 +164,10 @@ fn each_column_of_a_table_gets_what_the_file_means() {
         ("(s text, x decimal(9, 2))", "p, p", "1234,1234.00", Some("other characters")),
         ("(s text)", "q::text", "1.5", Some("other characters")),
         (
-            "(d date, l timestamp without time zone, i timestamp)",
+            "(d date, l timestamp, i timestamptz)",
             "t, t, t",
-            "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00",
-            Some("read with thousands"),
+            "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00+00",
+            None,
         ),
         ("AS SELECT date '2024-01-01' d", "t", "2024-01-01 2025-04-01", Some("times of day")),
     ] {
@@ -198,7 +188,7 @@ fn headers_of_two_files_may_differ_in_case_only() {
 #[test]
 fn the_conversion_of_a_midnight_warns_behind_a_subquery() {
     Bench::with(&[("a.csv", "d\n2025-06-01\n")]).expect(
-        "SELECT e AT TIME ZONE 'CET' FROM (SELECT d + INTERVAL '1 hour' e FROM 'a.csv')",
+        "SET dialect = 'cortado'; SELECT e AT TIME ZONE 'CET' FROM (SELECT d + INTERVAL '1 hour' e FROM 'a.csv')",
         "2025-06-01 03:00:00",
         Some("is a time in UTC"),
     );
@@ -206,37 +196,34 @@ fn the_conversion_of_a_midnight_warns_behind_a_subquery() {
 
 #[test]
 fn each_column_has_its_own_separators() {
-    for (text, sums, warning) in [
-        (
-            "a,b\n1.250,\"38,40\"\n",
-            "1.250,38.40",
-            Some("'a' has 1.250, which is read with decimals"),
-        ),
-        ("a,b\n1.250,1.101.102\n", "1.250,1101102", Some("read with decimals")),
-        ("a;b\n1.5;2,5\n", "1.5,2.5", Some("unlike other columns")),
-        ("a;b\n1,200.50;1.200,50\n", "1200.50,1200.50", Some("unlike other columns")),
-        ("a,b\n\"1,250\",2.5\n", "1250,2.5", None),
-        ("a;b\n1,250;2,5\n", "1.250,2.5", None),
-        ("a;b\n1.250;2,5\n", "1250,2.5", Some("read with thousands")),
-        ("a\tb\n1.250\t1.200,50\n", "1250,1200.50", Some("read with thousands")),
-        ("a,b\n1.250,1\n\"1,5\",2\n", "1251.5,3", Some("read with thousands")),
+    let sums = "SELECT sum(a), sum(b) FROM 'a.csv'";
+    for (text, expected) in [
+        ("a;b\n1.5;2,5\n", "1.5,2.5"),
+        ("a;b\n1,200.50;1.200,50\n", "1200.50,1200.50"),
+        ("a,b\n\"1,250\",2.5\n", "1250,2.5"),
+        ("a;b\n1,250;2,5\n", "1.250,2.5"),
+        ("a;b\n1.250;2,5\n", "1250,2.5"),
     ] {
-        Bench::with(&[("a.csv", text)]).expect("SELECT sum(a), sum(b) FROM 'a.csv'", sums, warning);
+        Bench::with(&[("a.csv", text)]).expect(sums, expected, None);
+    }
+    for text in [
+        "a,b\n1.250,\"38,40\"\n",
+        "a,b\n1.250,1.101.102\n",
+        "a\tb\n1.250\t1.200,50\n",
+        "a,b\n1.250,1\n\"1,5\",2\n",
+    ] {
+        Bench::with(&[("a.csv", text)]).fails(sums, &["line 2: column 'a' has 1.250"]);
     }
 }
 
 #[test]
 fn the_sample_decides_no_separator() {
-    for (usual, rare, greatest, warning) in [
-        ("1.250,1,…", "1.250,\"38,40\",…", "1.250", "read with decimals"),
-        ("1,1.101.102,…", "1.250,1,…", "1.250", "read with decimals"),
-        ("1.250,1,…", "1.250,\"1.200,50\",…", "1250", "read with thousands"),
+    for (usual, rare) in [
+        ("1.250,1,…", "1.250,\"38,40\",…"),
+        ("1,1.101.102,…", "1.250,1,…"),
+        ("1.250,1,…", "1.250,\"1.200,50\",…"),
     ] {
-        large("a.csv", ["a,b,note\n", usual, rare]).expect(
-            "SELECT max(a) FROM 'a.csv'",
-            greatest,
-            Some(warning),
-        );
+        large("a.csv", ["a,b,note\n", usual, rare]).fails("SELECT max(a) FROM 'a.csv'", &["decimals or thousands"]);
     }
 }
 

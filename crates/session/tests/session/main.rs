@@ -5,8 +5,10 @@
 mod answers;
 mod bench;
 mod changes;
+mod doubts;
 mod files;
 mod leaderless;
+mod meaning;
 mod runner;
 mod system;
 

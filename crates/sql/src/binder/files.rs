@@ -2,7 +2,7 @@
 
 use cortado_formats::schema::FileTable;
 use cortado_logical::{Files, Relation, ViewTable};
-use cortado_types::{ColumnType, Settings, Type};
+use cortado_types::{Choice, ColumnType, Settings, Type};
 use sqlparser::ast::Ident;
 
 use super::Binder;
@@ -35,7 +35,11 @@ impl Binder<'_> {
             let ty = value.get("type").unwrap_or(value).as_str().and_then(ColumnType::parse);
             let fail =
                 || wrong(format!("column '{column}' has no known type: {value}"), pattern.span);
-            typed.push((column, ty.ok_or_else(fail)?.0.ty));
+            let is_local = value.get(FileTable::LOCAL).is_some() && self.has(Choice::ExactResults);
+            typed.push(match ty.ok_or_else(fail)?.0.ty {
+                Type::Timestamp if is_local => (column, Type::LocalTimestamp),
+                ty => (column, ty),
+            });
         }
         let tables = &mut self.plan.files;
         let table = tables.iter().position(|known| known.name == *name).unwrap_or_else(|| {

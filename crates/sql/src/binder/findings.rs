@@ -23,6 +23,10 @@ pub struct Findings {
     pub retyped: Vec<Retyped>,
     /// The columns of files that go into a stream's columns with a format or a zone.
     pub times: Vec<FileTimes>,
+    /// By pattern and place, the columns of files of which the queries take only the characters.
+    pub as_texts: BTreeSet<(String, usize)>,
+    /// Those that go into columns of integers as they are.
+    pub as_integers: BTreeSet<(String, usize)>,
     /// The patterns with several currencies whose amounts a query adds up.
     pub summed: BTreeSet<String>,
     /// The time of its [context](crate::Catalog::context).

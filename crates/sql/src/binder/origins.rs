@@ -1,6 +1,6 @@
 //! Finds the columns of files that go into a table or a stream as they are. The declared type then wins over the guessed one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_expr::{AggregateKind, Declared, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation, StoredColumn};
@@ -126,6 +126,89 @@ impl Binder<'_> {
         }
     }
 
+    /// Notes the columns of files that the queries only take apart as texts, or only cast to texts. The latter then keep the
+    /// characters of the files: `7.10` is not `7.1`.
+    pub(super) fn note_texts(&mut self) {
+        use Function::{Cast, Concat, Like, ReadTime, Regex, Scalar, Substring, Trim};
+        if self.catalog.remarks.is_empty() {
+            return;
+        }
+        let parsed = self.read_only_by(|op, _| {
+            matches!(
+                op,
+                Op::Call(
+                    ReadTime | Regex(_) | Like(_) | Substring | Trim(_) | Scalar(_) | Cast { lenient: true, .. },
+                    _
+                )
+            )
+        });
+        self.found.as_texts.extend(parsed.into_iter().filter(|(_, ty)| *ty == Type::Text).map(|(column, _)| column));
+        let spelled = self.read_only_by(|op, ty| ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _)));
+        let spelled = spelled.into_iter().filter(|(_, ty)| matches!(ty, Type::Decimal(_)));
+        self.found.retyped.extend(spelled.map(|((pattern, column), _)| Retyped {
+            pattern,
+            column,
+            loss: Loss::Characters,
+            is_used: false,
+        }));
+    }
+
+    /// The columns of files, by pattern and place, that are operands of such operations and have no other use.
+    fn read_only_by(&self, is_such: impl Fn(&Op, Type) -> bool) -> BTreeMap<(String, usize), Type> {
+        let (scalars, mut such, mut others) = (&self.plan.scalars, BTreeSet::new(), BTreeSet::new());
+        for (id, node) in scalars.program.nodes.iter().enumerate() {
+            let columns = node.op.operands().into_iter().filter_map(|operand| scalars.as_column(operand));
+            match &node.op {
+                Op::IsNull(_) => {}
+                op if is_such(op, scalars.ty(id)) => such.extend(columns),
+                _ => others.extend(columns),
+            }
+        }
+        if such.is_empty() {
+            return BTreeMap::new();
+        }
+        let mut open = Vec::new();
+        for output in &self.plan.outputs {
+            others.extend(output.select.iter().map(|(_, column)| *column));
+            others.extend(output.order.iter().map(|key| key.column));
+            open.push(&output.relation);
+        }
+        let (mut passed, mut scanned) = (Vec::new(), Vec::new());
+        while let Some(relation) = open.pop() {
+            open.extend(relation.inputs());
+            let bare = |(id, node): &(ColumnId, NodeId)| Some((*id, scalars.as_column(*node)?));
+            match relation {
+                Relation::Project { columns, .. } => passed.extend(columns.iter().filter_map(bare)),
+                Relation::Union { columns, inputs } => {
+                    passed.extend(inputs.iter().flat_map(|(_, ids)| columns.iter().copied().zip(ids.iter().copied())));
+                }
+                Relation::Aggregate { keys, aggregates, .. } => {
+                    let arguments = aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
+                    let roots = keys.iter().map(|(_, node)| *node).chain(arguments);
+                    others.extend(roots.filter_map(|node| scalars.as_column(node)));
+                }
+                Relation::Top { .. } | Relation::Window { .. } => others.extend(relation.columns()),
+                Relation::Files { table, columns } => scanned.extend(columns.iter().map(|(id, place)| (*id, *table, *place))),
+                _ => {}
+            }
+        }
+        // A relation was visited before its inputs.
+        for (outer, inner) in passed {
+            for all in [&mut such, &mut others] {
+                if all.contains(&outer) {
+                    all.insert(inner);
+                }
+            }
+        }
+        let origins = |all: &BTreeSet<ColumnId>| {
+            let own = scanned.iter().filter(|(id, ..)| all.contains(id));
+            BTreeMap::from_iter(own.map(|(id, table, place)| ((self.plan.files[*table].name.clone(), *place), scalars.column_type(*id))))
+        };
+        let (mut only, others) = (origins(&such), origins(&others));
+        only.retain(|column, _| !others.contains_key(column));
+        only
+    }
+
     /// The columns that expressions read, or that decide which rows a limit leaves.
     fn needed(&self, rows: &Rows) -> BTreeSet<ColumnId> {
         let scalars = &self.plan.scalars;
@@ -165,11 +248,21 @@ impl Binder<'_> {
                 (_, Type::Text) => Loss::Characters,
                 (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Loss::Offsets,
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
+                (Type::Decimal(_), Type::Int) => {
+                    let origins = self.lineage(rows, [from].into()).origins.into_iter();
+                    let columns = origins.map(|(files, column, _)| (self.plan.files[files].name.clone(), column));
+                    self.found.as_integers.extend(columns);
+                    continue;
+                }
                 _ => continue,
             };
             let lineage = self.trace(&rows.relation, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
             let Lineage { same, mut origins, .. } = lineage;
+            if loss == Loss::Characters && !is_computed && same.is_disjoint(&typed) {
+                let columns = origins.iter().map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column));
+                self.found.as_texts.extend(columns);
+            }
             origins.retain(|(.., guessed)| match loss {
                 Loss::Offsets => *guessed == Type::Timestamp,
                 _ => !matches!(guessed, Type::Text | Type::Uuid),

@@ -16,7 +16,6 @@ use super::insert::{add_rows, create_with};
 use crate::context::Rest;
 use crate::job::loaded;
 use crate::names::make_room;
-use crate::rejects::check_accepted;
 use crate::runner::Intake;
 use crate::runner::writes::{forgotten, warn_of_values};
 use crate::tables::Table;
@@ -26,7 +25,7 @@ use crate::{Answer, Run};
 /// Commits the statement of a job that is done, and whose client was stopped.
 pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Error> {
     let (plan, done) = run.txn.remote()?.result_of(job).await?;
-    check_accepted(&done.receipt)?;
+    crate::rejects::check(&done.receipt, run.cx.env.options.max_rejects)?;
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);
     loop {
