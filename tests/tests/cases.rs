@@ -93,7 +93,7 @@ fn every_case_gives_its_expected_result(cluster: Cluster) {
         std::fs::read_dir(&folder).unwrap().map(|e| e.unwrap().path()).collect();
     cases.retain(|case| case.is_dir() && !SPECIAL.iter().any(|name| case.ends_with(name)));
     cases.sort();
-    assert_eq!(cases.len(), 34);
+    assert_eq!(cases.len(), 33);
     for (number, case) in (1..).zip(&cases) {
         let name = case.file_name().unwrap().to_str().unwrap();
         let mut data = case.join("data");
@@ -143,12 +143,7 @@ fn the_other_cases_name_their_cause_and_the_key_that_decides(cluster: Cluster) {
     let [delta, total, thousands, formulas, escapes] = SPECIAL;
     let _ = run(delta, &[]).exits(2, &["is a Delta table"]);
 
-    let warned = run(total, &["--format", "csv"]).ok();
-    assert!(
-        warned.stderr.contains("looks like a total") && warned.stderr.contains("footer = 1"),
-        "{}",
-        warned.stderr
-    );
+    let _ = run(total, &["--format", "csv"]).exits(2, &["looks like a total", "--read footer=1"]);
     gives_expected(total, &["--format", "csv", "--read", "footer=1"]);
 
     let _ =
@@ -244,6 +239,12 @@ fn ndjson() -> &'static [u8] {
 
 fn ndjson_is_known_by_its_content_and_bad_lines_are_rejected_rows(cluster: Cluster) {
     let case = Case::new(&cluster, "lines", "", ndjson());
+    let (plan, data) = (path_text(&case.plan), path_text(&case.data));
+    let _ = cluster
+        .cortado(&["run", &plan, "--data", &data])
+        .run()
+        .exits(1, &["1 of 4 rows were rejected"]);
+    std::fs::write(&case.plan, format!("max_rejects = 1\n{PLAN}")).unwrap();
     let (found, stdout, stderr) = result(&cluster, 1, &case.plan, &case.data);
     assert_eq!(found, "k,n,s\na,2,3.75\nb,1,\n");
     assert!(stderr.contains("read as NDJSON: t (a table"), "{stderr}");

@@ -115,7 +115,9 @@ fn a_total_is_named_wherever_it_stands() {
     ] {
         let (text, query) = (format!("service,cost\n{rows}"), "SELECT sum(cost) > 0 FROM 'f'");
         match label {
-            Some(label) => refuses(&text, query, &format!("f: the row '{label}' looks like a total")),
+            Some(label) => {
+                refuses(&text, query, &format!("f: the row '{label}' looks like a total"))
+            }
             None => assert_eq!(read(&text, query), quiet("true")),
         }
     }
@@ -157,7 +159,10 @@ fn a_numbered_name_takes_no_other_spelling_from_its_column() {
 #[test]
 fn dates_are_dates_or_in_doubt() {
     let account = "Tag;Betrag\n25.08.23;10,00\n14.02.24;20,00\n19.11.24;40,00\n";
-    assert_eq!(read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'"), quiet("60.00"));
+    assert_eq!(
+        read(account, "SELECT sum(Betrag) FROM 'f' WHERE Tag >= '2024-01-01'"),
+        quiet("60.00")
+    );
     assert_eq!(read(account, "SELECT count(*) FROM 'f' WHERE Tag LIKE '%.24'").0, "2");
     assert_eq!(
         read("k,version\na,1.2.10\nb,10.11.12\n", "SELECT max(version) FROM 'f'"),
@@ -174,7 +179,7 @@ fn another_column_shows_the_order_of_day_and_month() {
         assert_eq!(read(&text, "SELECT max(day) FROM 'f'"), quiet(latest));
         assert_eq!(
             read(&text, "SELECT max(strptime(day, '%m/%d/%Y')) FROM 'f'").0,
-            "2025-09-11 00:00:00"
+            "2025-09-11 00:00:00+00"
         );
     }
     refuses("a,b,day\n09/30/2025,30/09/2025,09/04/2025\n", "FROM 'f'", "more than one order");
@@ -189,7 +194,7 @@ fn long_numbers_in_strings_of_json_are_numbers() {
         quiet("12345678901234567,12")
     );
     let versions = ["12345678901234567", "7.1", "7.10"].map(|id| format!("{{\"id\":\"{id}\"}}\n"));
-    assert_eq!(read(&versions.concat(), "SELECT count(DISTINCT id) FROM 'f'").0, "3");
+    refuses(&versions.concat(), "SELECT count(DISTINCT id) FROM 'f'", "--types 'id=text'");
     let ids = "{\"id\":\"12345678901234567\",\"n\":\"9\"}\n{\"id\":\"5\",\"n\":\"10\"}\n";
     assert_eq!(read(ids, "SELECT max(n) FROM 'f' WHERE id LIKE '%'"), quiet("9"));
 }
@@ -203,10 +208,7 @@ fn amounts_that_stay_texts_are_in_doubt() {
         refuses(&format!("k,amount,z\na,{one},x\nb,{other},x\n"), "FROM 'f'", told);
     }
     let padded = [("f", "k,amount,z\na,\"900.00\"\t,x\nb,\"12,500.00\"\t,x\n")];
-    assert_eq!(
-        rows_of(sql(&padded, "SELECT max(amount) FROM 'f'", &[])),
-        quiet("12500.00")
-    );
+    assert_eq!(rows_of(sql(&padded, "SELECT max(amount) FROM 'f'", &[])), quiet("12500.00"));
 }
 
 #[test]
@@ -229,10 +231,17 @@ fn lines_about_an_account_are_no_header() {
         "Bank: 4410,Branch: 12,From: 2025-04-01,To: 2025-04-30\n",
         &"Account,7788\nHolder,Acme\nBalance,12.00\n".repeat(8),
     ] {
-        assert_eq!(read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'"), quiet("70.00"), "{above}");
+        assert_eq!(
+            read(&format!("{above}{table}"), "SELECT sum(debit) FROM 'f'"),
+            quiet("70.00"),
+            "{above}"
+        );
     }
     for (above, option) in [
-        ("account,holder,currency,from,to,balance\n7788,Acme,EUR,2025-04-01,2025-04-30,12.00\n\n", "skip=3"),
+        (
+            "account,holder,currency,from,to,balance\n7788,Acme,EUR,2025-04-01,2025-04-30,12.00\n\n",
+            "skip=3",
+        ),
         ("Description,,Amount\nStart,,1.00\nCredits,,2.00\nDebits,,3.00\nEnd,,0.00\n\n", "skip=6"),
     ] {
         let (text, query) = (format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
@@ -253,7 +262,10 @@ fn lines_about_an_account_are_no_header() {
     );
     assert_ne!(sql(&[("f", &text)], "SELECT sum(debit) FROM 'f'", &[]).code, Some(0));
     let options = ["--read", "skip = 0", "--read", "footer = 2"];
-    assert_eq!(rows_of(sql(&[("f", &text)], "SELECT sum(debit) FROM 'f'", &options)), quiet("71.00"));
+    assert_eq!(
+        rows_of(sql(&[("f", &text)], "SELECT sum(debit) FROM 'f'", &options)),
+        quiet("71.00")
+    );
 }
 
 #[test]
@@ -263,11 +275,16 @@ fn a_row_of_words_is_no_header() {
         ("name,city,phone\nann,Rome,none\n\nbob,Oslo,none\ncy,Bern,12\ndi,Bonn,13\n", "4"),
         ("name,plan,seats\nacme,pro,\n,,\nbolt,pro,\ncora,free,2\ndune,free,3\n", "4"),
         ("name,text,hours\nann,\"Hi\n\nThanks, Bob, Acme\nfor,1,2\nand,3,4\",1\nbob,x,2\n", "2"),
-        (&format!("name,n\n{amounts}\nkind,count,sum,most\nall,5,15,5\nodd,3,9,5\n"), "5"),
         ("#Fields: id,amount\nid,amount\n1,2\n3,4\n", "2"),
     ] {
         assert_eq!(read(text, "SELECT count(*) FROM 'f'").0, rows, "{text}");
     }
+    let two_tables = format!("name,n\n{amounts}\nkind,count,sum,most\nall,5,15,5\nodd,3,9,5\n");
+    refuses(
+        &two_tables,
+        "SELECT count(*) FROM 'f'",
+        "f, line 8: this line looks like a header, too",
+    );
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn a_failing_expression_is_blamed_on_its_own_cause() {
     .unwrap();
     let causes = [
         ("day::date", "no valid date or time"),
-        ("10 / n", "divides by zero"),
+        ("10.0 / n", "divides by zero"),
         ("big * 2", "too large"),
         ("(CASE n WHEN 0 THEN day END)::bigint", "can't be converted"),
     ];
@@ -139,7 +139,10 @@ fn a_failing_expression_is_blamed_on_its_own_cause() {
             ["'a.csv'", "(SELECT max(day) AS day, min(n) AS n, max(big) AS big FROM 'a.csv')"]
         {
             let query = Cortado::new(&["sql", &format!("SELECT {expression} FROM {rows}")]);
-            let said = query.args(&["--data", &path_text(folder.path())]).run().stderr;
+            let said = query
+                .args(&["--data", &path_text(folder.path()), "--types", "day=text"])
+                .run()
+                .stderr;
             let blamed = Vec::from_iter(
                 causes.iter().map(|(_, cause)| *cause).filter(|cause| said.contains(cause)),
             );

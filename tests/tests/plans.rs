@@ -52,7 +52,7 @@ fn equals_an_independent_computation(cluster: &Cluster, text: &str, made: Made, 
         let (job, out) = (cluster.job_id(seed), cluster.path(&format!("out-{seed}")));
         let (plan, dir, out_dir) = (path_text(&plan), path_text(&data), path_text(&out));
         let arguments = ["run", &plan, "--data", &dir, "--job", &job, "--out", &out_dir];
-        cluster.cortado(&arguments).run().ok();
+        cluster.cortado(&arguments).args(&["--max-rejects", "100%"]).run().ok();
         for (name, expected) in reports(&dataset) {
             assert_eq!(std::fs::read_to_string(out.join(name)).unwrap(), expected, "{name}");
         }

@@ -253,7 +253,7 @@ fn a_cancelled_query_frees_its_worker() {
 #[test]
 fn the_residue_of_quotients_fits_parquet_beside_large_ones() {
     let data = tempfile::tempdir().unwrap();
-    let query = "SELECT x / 3 - 333 - 1 / 3 AS d FROM (VALUES (1000), (3001000)) t(x)";
+    let query = "SET dialect = 'cortado'; SELECT x / 3 - 333 - 1 / 3 AS d FROM (VALUES (1000), (3001000)) t(x)";
     sql(&data, query).args(&["--out", &path_text(&data.path().join("a.parquet"))]).run().ok();
     assert_eq!(
         sql(&data, "SELECT d::int AS d FROM 'a.parquet'").run().ok().stdout,

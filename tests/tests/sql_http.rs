@@ -22,7 +22,7 @@ tests::share_cluster!(
     ]
 );
 
-const SALES: &str = "zip,paid\n007,1.50\n120,4.00\n007,2.25\nbroken\n";
+const SALES: &str = "zip,paid\n007,1.50\n120,4.00\n007,2.25\n";
 
 /// The holder of a token, at `node-1`.
 struct Caller {
@@ -84,7 +84,12 @@ fn alice(cluster: &Cluster) -> Caller {
 fn a_query_over_a_dataset_has_three_formats_and_a_receipt(cluster: Cluster) {
     let (alice, totals) =
         (alice(&cluster), "SELECT zip, sum(paid) AS paid FROM 'sales.csv' GROUP BY ALL");
-    let post = |accept| alice.post("?dataset=may", accept, totals);
+    let broken = format!("{SALES}broken\n");
+    assert_eq!(alice.put("may/sales.csv", &broken), Some(204));
+    let refused = alice.refused("FROM 'may/sales.csv'", 409, "line 5: the row is malformed");
+    assert!(refused["hint"].to_string().contains("max_rejects"), "{refused}");
+    let body = json!({ "sql": totals, "max_rejects": 1 }).to_string();
+    let post = |accept| alice.post("?dataset=may", accept, &body);
     let result = post("*/*").json();
     assert_eq!(result["rows"], json!([["007", 3.75], ["120", 4.0]]));
     assert_eq!(result["columns"][1], json!({ "name": "paid", "type": "decimal(38, 2)" }));
@@ -102,19 +107,20 @@ fn a_query_over_a_dataset_has_three_formats_and_a_receipt(cluster: Cluster) {
     assert_eq!(post("text/html").status, 406);
 
     let data = tempfile::tempdir().unwrap();
-    fs::write(data.path().join("sales.csv"), SALES).unwrap();
+    fs::write(data.path().join("sales.csv"), broken).unwrap();
     let job = result["job"].as_str().unwrap();
     cluster.cortado(&["verify", job, "--recompute", &path_text(data.path())]).run().ok();
 
     let (types, read) = (json!({ "zip": "bigint" }), json!({ "null": ["120"] }));
-    let said = json!({ "sql": "SELECT sum(zip) FROM 'may/*.csv'", "types": types, "read": read });
+    let sql = "SELECT sum(zip) FROM 'may/*.csv'";
+    let said = json!({ "sql": sql, "types": types, "read": read, "max_rejects": 1 });
     assert_eq!(alice.rows(&said.to_string()), json!([[14]]));
     assert_eq!(alice.put("may/sales.csv", SALES), Some(204), "no job holds the dataset");
 }
 
 fn only_an_error_about_files_has_the_hint_for_their_options(cluster: Cluster) {
     let alice = alice(&cluster);
-    let hint = r#"over HTTP, --types and --read are "types" and "read" in a JSON body"#;
+    let hint = r#"over HTTP, --types, --read and --max-rejects are "types", "read" and "max_rejects" in a JSON body"#;
     let unused = json!({ "sql": "SELECT 1", "types": { "zip": "text" } }).to_string();
     assert_eq!(alice.refused(&unused, 400, "--types zip")["hint"], hint);
     assert_eq!(alice.refused("SELECT zap FROM 'may/sales.csv'", 400, "zap")["hint"], hint);

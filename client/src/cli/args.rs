@@ -10,8 +10,8 @@ mod sql;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use cortado_engine::MaxRejects;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use cortado_engine::MaxRejects;
 use cortado_protocol::{JobId, NodeId};
 
 use super::read_options::ReadOption;

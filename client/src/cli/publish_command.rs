@@ -118,14 +118,15 @@ pub(super) async fn run(
         return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
     }
     let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
-    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types, arguments.max_rejects)).transpose()?;
+    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types)).transpose()?;
     let job = stream::find(&cluster, &arguments.stream.stream).await?;
     let (plan, mut converted) = (history::plan(&cluster, job).await?, None);
     let source = match origin {
         Some(Origin::Json(input)) => Source::Input(input),
         Some(Origin::Table(pattern, options)) => {
-            let events =
-                converted.insert(convert(&cluster, (job, &plan), &pattern, options).await?);
+            let events = converted.insert(
+                convert(&cluster, (job, &plan), &pattern, (options, arguments.max_rejects)).await?,
+            );
             if events.is_empty() {
                 output::warn(&format!("'{pattern}' has no rows"));
                 Source::Lines(Default::default())

@@ -50,7 +50,6 @@ impl Origin {
         from: PathBuf,
         read: &[String],
         types: Vec<(String, String)>,
-        max_rejects: MaxRejects,
     ) -> Result<Self, Error> {
         let readings = read.iter().map(|option| option.parse::<ReadOption>().map(Reading::from));
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
@@ -68,7 +67,7 @@ impl Origin {
         let pattern = from.into_os_string().into_string().map_err(|name| {
             Error::BadInput(format!("{}: the name is not UTF-8; rename the file", name.display()))
         })?;
-        Ok(Self::Table(pattern, Options { types, read: readings, max_rejects, ..Options::default() }))
+        Ok(Self::Table(pattern, Options { types, read: readings, ..Options::default() }))
     }
 }
 
@@ -115,7 +114,7 @@ pub(super) async fn convert(
     cluster: &Cluster,
     (job, plan): (JobId, &StreamPlan),
     pattern: &str,
-    options: Options,
+    (options, max_rejects): (Options, MaxRejects),
 ) -> Result<Converted, Error> {
     if !plan.has_columns() {
         return Err(Error::BadInput(format!(
@@ -127,7 +126,8 @@ pub(super) async fn convert(
         plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::Incomplete)?;
     let file =
         NamedTempFile::new().map_err(|source| Error::io("write", &options.temporary, source))?;
-    let (mut session, progress) = (session_here(options), SqlProgress::new());
+    let (mut session, progress) =
+        (session_here(options).rejecting(max_rejects), SqlProgress::new());
     let rejected = session.write_events(pattern, &columns, file.path(), &progress).await;
     progress.finish();
     Ok(Converted { rejected: rejected?, file })

@@ -52,31 +52,37 @@ pub(super) fn check(
     let mut queries = receipt.queries.iter();
     let short = queries.find(|query| !limit.allows(query.rows_rejected, query.rows_in));
     let why = limit.exceeded(receipt).or_else(|| {
-        short.map(|query| format!("{} lacks {} rows that can't be computed, more than {limit} (--max-rejects)", query.output, query.rows_rejected))
+        short.map(|query| {
+            format!(
+                "{} lacks {} rows that can't be computed, more than {limit} (--max-rejects)",
+                query.output, query.rows_rejected
+            )
+        })
     });
-    why.map_or(Ok(()), |why| Err(Error::Ended(format!("{why}; see them with: cortado rejects {job}"))))
+    why.map_or(Ok(()), |why| {
+        Err(Error::Ended(format!("{why}; see them with: cortado rejects {job}")))
+    })
 }
 
 fn check_tables(receipt: &Receipt, job: JobId) -> Result<(), Error> {
-            let lost = |table: &&cortado_engine::TableReceipt| {
-                table.rows_in > 0 && table.rows_accepted == 0
-            };
-            let Some(table) = receipt.tables.iter().find(lost) else {
-                return Ok(());
-            };
-            let most = table.rejected.iter().max_by_key(|reason| reason.rows);
-            let why = most.map_or("", |reason| reason.reason.as_str());
-            // The values do not show whether the day or the month comes first.
-            let hint = match Misspelled::of_reason(why) {
-                Some(Misspelled::Time) => " (the plan's column may name its `format`)",
-                Some(Misspelled::Number) => " (the plan's table may name `units` and separators)",
-                None => "",
-            };
-            Err(Error::Ended(format!(
-                "table {}: all {} rows were rejected, most of them because of {why}{hint}; see them with: \
+    let lost =
+        |table: &&cortado_engine::TableReceipt| table.rows_in > 0 && table.rows_accepted == 0;
+    let Some(table) = receipt.tables.iter().find(lost) else {
+        return Ok(());
+    };
+    let most = table.rejected.iter().max_by_key(|reason| reason.rows);
+    let why = most.map_or("", |reason| reason.reason.as_str());
+    // The values do not show whether the day or the month comes first.
+    let hint = match Misspelled::of_reason(why) {
+        Some(Misspelled::Time) => " (the plan's column may name its `format`)",
+        Some(Misspelled::Number) => " (the plan's table may name `units` and separators)",
+        None => "",
+    };
+    Err(Error::Ended(format!(
+        "table {}: all {} rows were rejected, most of them because of {why}{hint}; see them with: \
                  cortado rejects {job}. --max-rejects 100% allows it",
-                table.name, table.rows_in
-            )))
+        table.name, table.rows_in
+    )))
 }
 
 fn check_queries(receipt: &Receipt, job: JobId) -> Result<(), Error> {

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cortado_engine::MaxRejects;
 use cortado_dataset::Depth;
+use cortado_engine::MaxRejects;
 use cortado_engine::Plan;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::job::{JobSpec, TableFiles};
@@ -140,12 +140,12 @@ async fn plan_sql(
         data: data.to_owned(),
         types: types.into_iter().flat_map(|types| types.pairs).collect(),
         read: read.into_iter().map(Into::into).collect(),
-        max_rejects: max_rejects.unwrap_or_default(),
         ..Options::default()
     };
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
     let name = &name[..name.floor_char_boundary(NAME_BYTES)];
-    let mut session = session_on(Arc::clone(cluster), options);
+    let mut session =
+        session_on(Arc::clone(cluster), options).rejecting(max_rejects.unwrap_or_default());
     if let Some(job) = job
         && let Some(spec) = existing(cluster, job).await?
     {
@@ -335,7 +335,8 @@ async fn go_on(
     rest.done.store(true, Ordering::Relaxed);
     if spec.job.is_writer() {
         let max_rejects = rest.max_rejects.unwrap_or_default();
-        let mut session = session_on(Arc::clone(cluster), Options { max_rejects, ..Options::default() });
+        let mut session =
+            session_on(Arc::clone(cluster), Options::default()).rejecting(max_rejects);
         if let Answer::Created { table, rows } | Answer::Inserted { table, rows } =
             session.resume(spec.job, &SqlProgress::new()).await?
         {

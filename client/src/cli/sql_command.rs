@@ -76,7 +76,6 @@ pub(super) async fn run(
         data: data.clone(),
         types: types.into_iter().flat_map(|types| types.pairs).collect(),
         read: read.into_iter().map(Into::into).collect(),
-        max_rejects,
         detach,
         ..Options::default()
     };
@@ -89,7 +88,7 @@ pub(super) async fn run(
         }
     };
     let dialect = dialect.map(|name| Assigned::new("dialect", Some(&name))).transpose()?;
-    let session = session.beginning_with(dialect);
+    let session = session.beginning_with(dialect).rejecting(max_rejects);
     let session =
         if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;

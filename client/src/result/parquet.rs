@@ -122,8 +122,10 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
         Type::Date => Store::Date,
         Type::Time => Store::Time { nanos: false },
         // A TOML plan has only one kind of timestamps.
-        Type::Timestamp | Type::LocalTimestamp => {
- Store::Timestamp { nanos: false, is_instant: ty == Type::Timestamp && report.marks_nulls } }
+        Type::Timestamp | Type::LocalTimestamp => Store::Timestamp {
+            nanos: false,
+            is_instant: ty == Type::Timestamp && report.marks_nulls,
+        },
         Type::Text
         | Type::YearMonth
         | Type::YearHalf
@@ -154,7 +156,9 @@ fn stores(report: &Report<'_>) -> Result<Vec<Store>, Error> {
                     *scale = (*scale).max(fraction.len().min(DIGITS as usize) as u8);
                     *whole = (*whole).max(value.iter().take_while(|byte| **byte != b'.').count());
                 }
-                Store::Time { nanos } | Store::Timestamp { nanos, .. } if !*nanos => *nanos = fine(),
+                Store::Time { nanos } | Store::Timestamp { nanos, .. } if !*nanos => {
+                    *nanos = fine()
+                }
                 _ => {}
             }
         }

@@ -9,8 +9,8 @@ use cortado_engine::Compression;
 use encoding_rs::{Encoding, UTF_8};
 
 use super::compressed::{self, Frames};
-use super::source::{Counted, without_mark};
-use super::text::Transcoded;
+use super::source::Counted;
+use super::text;
 
 /// Most bytes that it takes to recognize a compression.
 const MAGIC_BYTES: usize = 10;
@@ -37,8 +37,7 @@ impl Charset {
     /// # Errors
     /// If the first bytes can't be read.
     pub fn decode(self, bytes: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {
-        let (bytes, encoding) = without_mark(Box::new(bytes), self.0)?;
-        Ok(if encoding == UTF_8 { bytes } else { Box::new(Transcoded::new(bytes, encoding)) })
+        text::decode(bytes, self.0).map(|(text, _)| text)
     }
 }
 

@@ -159,7 +159,9 @@ fn complete(
     let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
     let is_open = |doubt: &Doubt| !matches!(&doubt.about, Doubted::Renamed(name, _) if given.of(name).is_some());
     let doubts = found.doubts.into_iter().filter(is_open);
-    remarks.doubts.extend(doubts.map(|doubt| Doubt::new(doubt.about, without_plan(&doubt.message))));
+    remarks
+        .doubts
+        .extend(doubts.map(|doubt| Doubt::new(doubt.about, without_plan(&doubt.message))));
     Ok(Discovered {
         table: described,
         is_sample: !contents.is_whole,

@@ -40,9 +40,15 @@ pub(super) fn problem(part: &[u8], offset: u64, line: u64) -> Option<String> {
         true => {
             "Name the encoding, as in --read encoding=windows-1252 (Western Europe, also called latin1), utf-16le or shift_jis"
         }
-        false => "The text before it is UTF-8 beyond ASCII, so the file may have two encodings; split or fix it",
+        false => {
+            "The text before it is UTF-8 beyond ASCII, so the file may have two encodings; split or fix it"
+        }
     };
-    Some(format!("line {line}: byte {} (0x{:02x}) is not UTF-8. {advice}", offset + at as u64 + 1, part[at]))
+    Some(format!(
+        "line {line}: byte {} (0x{:02x}) is not UTF-8. {advice}",
+        offset + at as u64 + 1,
+        part[at]
+    ))
 }
 
 /// Checks the first bytes of a file; `whole` says that they are all.

@@ -70,11 +70,13 @@ pub(crate) struct Untyped {
     pub(crate) example: Vec<u8>,
     /// A clause whose subject is the column.
     pub(crate) why: String,
+    /// Whether a few words are the only cause, and the other values have one reading.
+    pub(crate) is_for_words: bool,
 }
 
 impl Untyped {
     pub(crate) fn new(example: &[u8], why: impl Into<String>) -> Self {
-        Self { example: example.to_vec(), why: why.into() }
+        Self { example: example.to_vec(), why: why.into(), is_for_words: false }
     }
 }
 

@@ -14,10 +14,10 @@ use std::sync::Arc;
 use cortado_engine::columns::{Columns, Kind};
 use cortado_engine::{Layout, TableSchema, Type};
 use parquet::basic::LogicalType;
-use parquet::schema::types::TypePtr;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
+use parquet::schema::types::TypePtr;
 
 use crate::converter::Converter;
 use crate::error::{Unreadable, invalid};
@@ -76,10 +76,22 @@ impl Schema {
         let schema = metadata.file_metadata().schema_descr();
         let all = fields::all(schema, true)?;
         let (mut columns, mut structs, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-        let is_variant = |ty: &&TypePtr| matches!(ty.get_basic_info().logical_type_ref(), Some(LogicalType::Variant(_)));
-        let variants = Vec::from_iter(schema.root_schema().get_fields().iter().filter(is_variant).map(|ty| ty.name()));
-        left_out.extend(variants.iter().map(|name| format!("column '{name}' has the type VARIANT, which can't be read")));
-        let is_part = |name: &str| variants.iter().any(|own| name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')));
+        let is_variant = |ty: &&TypePtr| {
+            matches!(ty.get_basic_info().logical_type_ref(), Some(LogicalType::Variant(_)))
+        };
+        let variants = Vec::from_iter(
+            schema.root_schema().get_fields().iter().filter(is_variant).map(|ty| ty.name()),
+        );
+        left_out.extend(
+            variants
+                .iter()
+                .map(|name| format!("column '{name}' has the type VARIANT, which can't be read")),
+        );
+        let is_part = |name: &str| {
+            variants.iter().any(|own| {
+                name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+            })
+        };
         for (name, field) in all.iter().filter(|(name, _)| !is_part(name)) {
             let types = field.leaves.clone().map(|leaf| values::usual_type(&schema.column(leaf)));
             match (&field.node, types.collect::<Result<Vec<_>, _>>()) {

@@ -78,7 +78,9 @@ pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
         // A plan reads all its columns.
         let is_read = |name: &String| table.columns.iter().any(|column| column.is_called(name));
         let mut doubts = doubts.into_iter();
-        if let Some(doubt) = doubts.find(|doubt| !matches!(&doubt.about, Doubted::Renamed(_, other) if is_read(other))) {
+        if let Some(doubt) = doubts
+            .find(|doubt| !matches!(&doubt.about, Doubted::Renamed(_, other) if is_read(other)))
+        {
             return Err(Error::BadInput(format!("table {}: {}", table.name, doubt.message)));
         }
         if !keys.is_empty() {

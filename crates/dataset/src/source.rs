@@ -16,14 +16,12 @@ use encoding_rs::{Encoding, UTF_8};
 
 use super::converter::Converted;
 use super::footer::WithoutFooter;
-use super::text::{LineFeeds, Transcoded, has_only_returns};
+use super::text::{self, LineFeeds, has_only_returns};
 use super::{archive, compressed, foreign, json_array, ndjson, parquet, tidy, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
 pub(super) const SAMPLE_BYTES: usize = 64 << 10;
-/// Length of the longest byte-order mark, in bytes.
-const LONGEST_MARK: usize = 3;
 
 type Stream = Box<dyn Read + Send>;
 
@@ -250,10 +248,8 @@ impl Source {
         if checks {
             foreign::check(&head)?;
         }
-        let (mut text, encoding) = without_mark(bytes, said)?;
-        if encoding != UTF_8 {
-            (text, self.kind.encoding) = (Box::new(Transcoded::new(text, encoding)), encoding);
-        }
+        let text;
+        (text, self.kind.encoding) = text::decode(bytes, said)?;
         let (sample, mut text) = peek(text, SAMPLE_BYTES)?;
         self.kind.returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
         if self.kind.returns {
@@ -394,16 +390,6 @@ fn first_bytes(stream: &mut impl Read, most: usize) -> io::Result<Vec<u8>> {
 fn peek(mut stream: Stream, most: usize) -> io::Result<(Vec<u8>, Stream)> {
     let head = first_bytes(&mut stream, most)?;
     Ok((head.clone(), Box::new(Cursor::new(head).chain(stream))))
-}
-
-/// Unpacked bytes without their byte-order mark, and their encoding: the mark tells it, if there is one.
-pub(super) fn without_mark(
-    mut bytes: Stream,
-    said: &'static Encoding,
-) -> io::Result<(Stream, &'static Encoding)> {
-    let mut head = first_bytes(&mut bytes, LONGEST_MARK)?;
-    let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
-    Ok((Box::new(Cursor::new(head.split_off(mark)).chain(bytes)), encoding))
 }
 
 /// The encoding with this label.

@@ -1,17 +1,37 @@
 //! From unpacked bytes to text: other encodings become UTF-8, carriage returns line feeds.
 
-use std::io::{self, Read};
+use std::io::{self, Cursor, Read};
 
-use encoding_rs::{Decoder, DecoderResult, Encoding};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 use crate::error::invalid;
 
 /// Bytes that are decoded at once.
 const CHUNK_BYTES: usize = 64 << 10;
 
+/// The text of some bytes in UTF-8, and their encoding: that of their byte-order mark, or else the one that is `said`. UTF-8
+/// passes unchecked, because its reader knows the line of a bad byte.
+pub(super) fn decode(
+    mut bytes: impl Read + Send + 'static,
+    said: &'static Encoding,
+) -> io::Result<(Box<dyn Read + Send>, &'static Encoding)> {
+    let mut head = Vec::new();
+    (&mut bytes).take("\u{feff}".len() as u64).read_to_end(&mut head)?;
+    let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
+    let bytes = Cursor::new(head.split_off(mark)).chain(bytes);
+    Ok((
+        if encoding == UTF_8 {
+            Box::new(bytes)
+        } else {
+            Box::new(Transcoded::new(bytes, encoding))
+        },
+        encoding,
+    ))
+}
+
 /// Text in UTF-8, decoded from another encoding. A sequence of bytes that is none of the encoding is
 /// an error, since a replacement would change a value unseen.
-pub(super) struct Transcoded<R> {
+struct Transcoded<R> {
     bytes: R,
     encoding: &'static Encoding,
     decoder: Decoder,
@@ -28,7 +48,7 @@ pub(super) struct Transcoded<R> {
 
 impl<R: Read> Transcoded<R> {
     /// The text of bytes in an encoding; a byte-order mark is no part of them.
-    pub(super) fn new(bytes: R, encoding: &'static Encoding) -> Self {
+    fn new(bytes: R, encoding: &'static Encoding) -> Self {
         Self {
             bytes,
             encoding,

@@ -66,9 +66,9 @@ pub use cortado_types::{
 
 pub use self::checks::Checks;
 pub use self::map::{Mapped, map_batch, map_within};
+pub use self::max_rejects::MaxRejects;
 pub use self::names::RECEIPT_FILE;
 pub use self::plan::Plan;
-pub use self::max_rejects::MaxRejects;
 pub use self::receipt::{
     CutReceipt, Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
     TableReceipt, thousands,

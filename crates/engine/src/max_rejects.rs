@@ -39,11 +39,13 @@ impl MaxRejects {
     /// A sentence, if the tables of a job have rejected too many rows.
     #[must_use]
     pub fn exceeded(self, receipt: &Receipt) -> Option<String> {
-        let (rows, rejected) = receipt.tables.iter().fold((0_u64, 0_u64), |(rows, rejected), table| {
-            (rows.saturating_add(table.rows_in), rejected.saturating_add(table.rows_rejected))
-        });
-        (!self.allows(rejected, rows))
-            .then(|| format!("{rejected} of {rows} rows were rejected, more than {self} (--max-rejects)"))
+        let (rows, rejected) =
+            receipt.tables.iter().fold((0_u64, 0_u64), |(rows, rejected), table| {
+                (rows.saturating_add(table.rows_in), rejected.saturating_add(table.rows_rejected))
+            });
+        (!self.allows(rejected, rows)).then(|| {
+            format!("{rejected} of {rows} rows were rejected, more than {self} (--max-rejects)")
+        })
     }
 }
 
@@ -52,12 +54,15 @@ impl FromStr for MaxRejects {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let parsed = match text.strip_suffix('%') {
-            Some(share) => {
-                share.parse().ok().filter(|percent| (0.0..=100.0).contains(percent)).map(Self::Percent)
-            }
+            Some(share) => share
+                .parse()
+                .ok()
+                .filter(|percent| (0.0..=100.0).contains(percent))
+                .map(Self::Percent),
             None => text.parse().ok().map(Self::Rows),
         };
-        parsed.ok_or_else(|| format!("'{text}': expected a number of rows, or a share such as 0.5%"))
+        parsed
+            .ok_or_else(|| format!("'{text}': expected a number of rows, or a share such as 0.5%"))
     }
 }
 

@@ -39,8 +39,8 @@ pub(crate) use types::{Keying, Pipeline, Shape};
 use self::compiled::Compiled;
 use self::parser::QueryParser;
 use self::types::LIST_LIMIT;
-use crate::max_rejects::MaxRejects;
 use crate::keys::BlockAtHand;
+use crate::max_rejects::MaxRejects;
 use crate::view::Ranges;
 
 /// Longest plan in bytes.
@@ -130,7 +130,8 @@ impl Plan {
             parser.query(&query.table()?)?;
         }
         let QueryParser { programs, pipelines, keyings, queries, .. } = parser;
-        let compiled = Compiled { name, max_rejects, programs, pipelines, keyings, ..Compiled::default() };
+        let compiled =
+            Compiled { name, max_rejects, programs, pipelines, keyings, ..Compiled::default() };
         let compiled = from_toml::complete(compiled, &tables, &queries)
             .map_err(|message| source.error(0, message))?;
         Ok(Self::of((compiled, tables), text))

@@ -68,7 +68,17 @@ impl Lowering<'_> {
     }
 
     fn output(&mut self, output: &Output, marks_empty: bool) -> Result<usize, CompileError> {
-        let Output { name, relation, select, order, offset, limit, is_unrounded, has_offsets, packing } = output;
+        let Output {
+            name,
+            relation,
+            select,
+            order,
+            offset,
+            limit,
+            is_unrounded,
+            has_offsets,
+            packing,
+        } = output;
         let needed =
             select.iter().map(|(_, column)| *column).chain(order.iter().map(|by| by.column));
         let mut flow = self.exactly(relation, &needed.collect())?;

@@ -18,7 +18,12 @@ pub struct TypedRows {
 
 impl TypedRows {
     /// The rows of a chunk, which take about so many bytes.
-    pub(crate) fn new(types: impl Iterator<Item = Type>, chunk: Chunk, bytes: usize, has_offsets: bool) -> Self {
+    pub(crate) fn new(
+        types: impl Iterator<Item = Type>,
+        chunk: Chunk,
+        bytes: usize,
+        has_offsets: bool,
+    ) -> Self {
         let vectors = chunk.vectors.into_iter().map(Rc::unwrap_or_clone);
         Self { columns: types.zip(vectors).collect(), rows: chunk.rows, bytes, has_offsets }
     }
@@ -60,7 +65,9 @@ impl<'v> ResultValue<'v> {
     #[inline]
     pub fn of(ty: Type, cell: Cell<'v>, has_offsets: bool) -> Self {
         match ty {
-            Type::Timestamp | Type::Array(Element::Timestamp) if has_offsets => Self::Instants(ty, cell),
+            Type::Timestamp | Type::Array(Element::Timestamp) if has_offsets => {
+                Self::Instants(ty, cell)
+            }
             _ => Self::Typed(ty, cell),
         }
     }
@@ -95,7 +102,11 @@ impl<'v> ResultValue<'v> {
     #[inline]
     pub fn number(self, ty: Type) -> Option<i128> {
         match self {
-            Self::Typed(own, Cell::Number(number)) | Self::Instants(own, Cell::Number(number)) if own == ty => Some(number),
+            Self::Typed(own, Cell::Number(number)) | Self::Instants(own, Cell::Number(number))
+                if own == ty =>
+            {
+                Some(number)
+            }
             _ => match ValueReader::of_results(ty).read(self.text(&mut Vec::new()))? {
                 Value::Number(number) => Some(number),
                 _ => None,

@@ -145,7 +145,9 @@ impl AggregateKind {
             Self::Sum => rule("sum", true, State::Sum, Outcome::State),
             Self::Min => rule("min", false, State::Least, Outcome::State),
             Self::Max => rule("max", false, State::Greatest, Outcome::State),
-            Self::Average | Self::Quotient | Self::Mean => rule("avg", true, State::Sum, Outcome::Mean),
+            Self::Average | Self::Quotient | Self::Mean => {
+                rule("avg", true, State::Sum, Outcome::Mean)
+            }
             Self::Variance => spread("variance", true, false),
             Self::VariancePop => spread("var_pop", false, false),
             Self::Deviation => spread("stddev", true, true),

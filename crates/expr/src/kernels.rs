@@ -110,7 +110,7 @@ impl Operand<'_> {
 
     /// The text of a row, which is about to be read.
     #[inline]
-    fn span(&self, row: usize) -> Span {
+    pub(crate) fn span(&self, row: usize) -> Span {
         let span = self.unread_span(row);
         let len = span.1.saturating_sub(span.0) as usize;
         if len > ROW_STEPS {

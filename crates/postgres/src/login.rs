@@ -152,10 +152,11 @@ fn read_startup(startup: Startup, wire: &mut Wire) -> Result<(String, Vec<Assign
     let given = options.iter().map(|(name, value)| (name, value)).chain(&parameters);
     let is_tuning = |name: &str| TUNING.iter().any(|part| name.to_ascii_lowercase().contains(part));
     let given = given.map(|(name, value)| (&**name, &**value)).filter(|(name, _)| !is_tuning(name));
-    let variables = [("integer_division", "truncate")].into_iter().chain(given).map(|(name, value)| {
-        Assigned::new(name, Some(value))
-            .map_err(|why| Failure::new(SqlState::INVALID_ARGUMENT, why.message))
-    });
+    let variables =
+        [("integer_division", "truncate")].into_iter().chain(given).map(|(name, value)| {
+            Assigned::new(name, Some(value))
+                .map_err(|why| Failure::new(SqlState::INVALID_ARGUMENT, why.message))
+        });
     Ok((user, variables.collect::<Result<_, _>>()?))
 }
 

@@ -153,7 +153,8 @@ pub fn first_of_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameEr
 /// # Errors
 /// Like [`first_of_postcard`].
 pub fn split_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), FrameError> {
-    postcard::take_from_bytes(bytes).map_err(|_| FrameError::Malformed("not what was expected first"))
+    postcard::take_from_bytes(bytes)
+        .map_err(|_| FrameError::Malformed("not what was expected first"))
 }
 
 /// Reads a value, and the one that a later version has put behind it. Without such bytes, that is its default.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cortado_dataset::Depth;
+use cortado_engine::MaxRejects;
 use cortado_engine::sql::{
     Constraints, OnConflict, Settings, SqlState, Statement, StoredTable, Variables,
 };
@@ -22,6 +23,7 @@ use crate::with_scope::WithScope;
 #[derive(Default)]
 pub(crate) struct Environment {
     pub(crate) options: Options,
+    pub(crate) max_rejects: MaxRejects,
     pub(crate) variables: Variables,
     pub(crate) idempotency_key: Option<String>,
     /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.
@@ -121,6 +123,11 @@ impl<'a> StatementContext<'a> {
     pub(crate) fn statement(self) -> Option<&'a Statement> {
         let whole = self.qualified.or(self.script.statements().get(self.at));
         self.performed.or(self.with.map(|with| &with.part.statement)).or(whole)
+    }
+
+    /// What its text means.
+    pub(crate) fn settings(self) -> Settings {
+        self.settings.cloned().unwrap_or_else(|| self.env.variables.settings())
     }
 
     /// The schemas in which its names are looked up, unless that is `public` alone. A stored text has no search path.

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cortado_dataset::{CONVERSION, Discovered, Survey};
-use cortado_engine::MaxRejects;
 use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
 use cortado_sdk::Error;
 
@@ -21,8 +20,6 @@ pub struct Options {
     pub types: Vec<(String, String)>,
     /// How files are written, instead of what is detected.
     pub read: Vec<Reading>,
-    /// How many malformed rows of files a statement leaves out. With more, it fails.
-    pub max_rejects: MaxRejects,
     /// Whether a statement returns as soon as its files are uploaded. It needs a cluster.
     pub detach: bool,
     /// Bytes that the operators of a job in this process hold before they spill to the temporary folder.
@@ -39,7 +36,6 @@ impl Default for Options {
             data: ".".into(),
             types: Vec::new(),
             read: Vec::new(),
-            max_rejects: MaxRejects::default(),
             detach: false,
             memory: 1 << 30,
             parameters: Vec::new(),
@@ -97,6 +93,8 @@ fn folded(name: &str) -> impl Iterator<Item = char> {
 /// pattern leaves it: then it is the deepest folder that holds all patterns.
 pub(crate) struct Files<'o> {
     options: &'o Options,
+    /// Whether a malformed row fails the job.
+    is_strict: bool,
     finder: &'o dyn Finder,
     found: Vec<Pattern>,
     pub(crate) root: PathBuf,
@@ -113,8 +111,8 @@ struct Pattern {
 }
 
 impl<'o> Files<'o> {
-    pub(crate) fn new(options: &'o Options, finder: &'o dyn Finder) -> Self {
-        Self { options, finder, found: Vec::new(), root: options.data.clone() }
+    pub(crate) fn new(options: &'o Options, is_strict: bool, finder: &'o dyn Finder) -> Self {
+        Self { options, is_strict, finder, found: Vec::new(), root: options.data.clone() }
     }
 
     /// Looks at the files of a pattern, and describes them in the catalog. That replaces an earlier look.
@@ -148,7 +146,7 @@ impl<'o> Files<'o> {
                 .finder
                 .discover(root.clone(), pattern, keys, self.options.types.clone(), *survey)
                 .await?;
-            if self.options.max_rejects.is_zero() {
+            if self.is_strict {
                 found.table.options.insert(FileTable::STRICT.to_owned(), true.into());
             }
             to.files.insert(written.clone(), found.table.clone());

@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::path::Path;
 
-use cortado_engine::{ResultValue, Type, instant};
 use cortado_engine::view::is_text_in_json;
+use cortado_engine::{ResultValue, Type, instant};
 use cortado_sdk::Error;
 use serde_json::json;
 

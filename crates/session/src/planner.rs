@@ -102,7 +102,7 @@ impl Planner {
         let (options, finder) = (&cx.env.options, Arc::clone(&self.finder));
         let mut catalog = Catalog {
             parameters: options.parameters.clone(),
-            settings: cx.settings.cloned().unwrap_or_else(|| cx.env.variables.settings()),
+            settings: cx.settings(),
             stored: cx.sources.cloned().unwrap_or_default(),
             temporary: hiding_names(txn, cx),
             has_search_path: searched(txn, cx).await?.is_some(),
@@ -113,7 +113,7 @@ impl Planner {
             catalog.stored.extend(with.earlier.changed.clone());
         }
         let mut sources = Sources { catalog, ..Sources::default() };
-        let mut files = Files::new(options, &*finder);
+        let mut files = Files::new(options, cx.env.max_rejects.is_zero(), &*finder);
         let is_query = !options.detach && matches!(cx.statement(), Some(Statement::Query(_)));
         for name in expected {
             self.look_up(txn, cx, name, lookup, &mut sources).await?;

@@ -12,6 +12,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use cortado_dataset::Depth;
+use cortado_engine::MaxRejects;
 use cortado_engine::sql::{
     Assigned, Discarded, Lifetime, Parameter, SqlState, Statement, Variables,
 };
@@ -97,6 +98,13 @@ impl Session {
     #[must_use]
     pub fn keeping(mut self, keeps: bool) -> Self {
         self.runner.keep_results(keeps);
+        self
+    }
+
+    /// Lets a statement leave out so many malformed rows of its files. By default, one fails it.
+    #[must_use]
+    pub const fn rejecting(mut self, most: MaxRejects) -> Self {
+        self.env.max_rejects = most;
         self
     }
 

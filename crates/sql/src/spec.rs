@@ -65,6 +65,8 @@ pub struct StreamTarget {
     pub columns: Vec<TargetColumn>,
     /// Whether each column of the query goes into the one with its name.
     pub by_name: bool,
+    /// Whether a value that does not fit makes a dead letter, and fails nothing.
+    pub keeps_misfits: bool,
 }
 
 impl StreamTarget {

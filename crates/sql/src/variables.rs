@@ -51,7 +51,8 @@ static VARIABLES: &[Variable] = &[
     free("default_transaction_isolation", "serializable", isolation),
     fixed("default_transaction_read_only", "off"),
     free(DIALECT, "postgres", |name| {
-        let dialect = Dialect::named(name).ok_or("postgres, or the dialect that SHOW CREATE names")?;
+        let dialect =
+            Dialect::named(name).ok_or("postgres, or the dialect that SHOW CREATE names")?;
         Ok(dialect.name().into())
     }),
     free("extra_float_digits", "1", |digits| one_of(digits, "1, 2, 3")),

@@ -76,9 +76,10 @@ impl Choice {
     /// The first dialect that makes it.
     const fn since(self) -> Dialect {
         match self {
-            Self::RoundedQuotients | Self::StrictCasts | Self::ExactResults | Self::WrittenOrder => {
-                Dialect::Postgres
-            }
+            Self::RoundedQuotients
+            | Self::StrictCasts
+            | Self::ExactResults
+            | Self::WrittenOrder => Dialect::Postgres,
             Self::Revised => Dialect::Postgres03,
             _ => Dialect::Postgres02,
         }

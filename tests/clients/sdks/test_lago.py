@@ -25,7 +25,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of):
             send()
         send()
     assert stream.select("transaction_id, gb") == ["a,1.5", "b,2", "c,4", "d,8"]
-    assert stream.select("timestamp")[:2] == ["2024-05-05 08:00:00.123", "2024-05-05 08:00:01"]
+    assert stream.select("timestamp")[:2] == ["2024-05-05 08:00:00.123+00", "2024-05-05 08:00:01+00"]
     assert stream.end() == (4, 3, 0)
 
 

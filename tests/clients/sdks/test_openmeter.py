@@ -22,7 +22,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of):
     stream.lose_next_answer(by="gateway")
     events.ingest_events([event("c", 4), event("d", 8)])
     assert stream.select("id, n") == ["a,1", "b,2", "c,4", "d,8"]
-    assert stream.select("min(time)") == ["2024-05-05 08:00:00.123456"]
+    assert stream.select("min(time)") == ["2024-05-05 08:00:00.123456+00"]
     assert stream.end() == (4, 2, 0)
 
 

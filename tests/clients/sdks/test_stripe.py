@@ -26,7 +26,7 @@ def test_events_arrive_and_a_retry_counts_once(stream_of, version, time):
     # The same usage again is another event.
     second = events.create(event("2"))
     assert stream.select("identifier, value") == sorted(["a,1", f"{first.identifier},2", f"{second.identifier},2"])
-    assert stream.select("min(timestamp)") == ["2024-05-05 08:00:00"]
+    assert stream.select("min(timestamp)") == ["2024-05-05 08:00:00+00"]
     assert stream.end() == (3, 1, 0)
 
 

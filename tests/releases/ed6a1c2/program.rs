@@ -29,6 +29,8 @@ pub(crate) async fn run(dir: &Path, data: &Path, out: &Path) -> Result<u64, Erro
         let rows = query(&mut session, &format!("FROM {name}")).await?;
         stored += rows.csv()?.lines().count() as u64 - 1;
     }
+    // The upgrade step of the changelog.
+    session.run("SET dialect = 'cortado'").await?;
     change_a_table(&mut session).await?;
     correct_a_stream(&mut session).await?;
     for _ in 0..2 {

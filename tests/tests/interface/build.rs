@@ -50,6 +50,9 @@ impl Probed<'_> {
     pub(super) fn cortado(&self, words: &str, arguments: &[&str]) -> Cortado {
         let words: Vec<_> = words.split(' ').collect();
         let call = self.build.call("cortado", &words).args(arguments).args(&["--json"]);
+        // The upgrade step of the changelog.
+        let cleans = ["run", "resume"].contains(&words[0]) && !arguments.contains(&"--max-rejects");
+        let call = if cleans { call.args(&["--max-rejects", "100%"]) } else { call };
         call.env("CORTADO_CLUSTER", self.cluster.dir())
     }
 

@@ -79,7 +79,7 @@ fn a_letter_says_that_a_retired_window_may_include_its_repair() {
 fn what_a_view_lacks_for_good_can_be_acknowledged() {
     let shares = |more: &str| {
         format!(
-            "CREATE OR REPLACE MATERIALIZED VIEW shares AS SELECT sum(100 / tokens) AS share{more} FROM usage"
+            "CREATE OR REPLACE MATERIALIZED VIEW shares AS SELECT sum(100.0 / tokens) AS share{more} FROM usage"
         )
     };
     let meter = Meter::up(1, &[&usage("retention = '2d', horizon = '1h'"), &shares("")]);
@@ -97,7 +97,7 @@ fn what_a_view_lacks_for_good_can_be_acknowledged() {
     fails("ACKNOWLEDGE WARNINGS");
     let acknowledged = meter.sql("ALTER MATERIALIZED VIEW shares ACKNOWLEDGE WARNINGS").run();
     acknowledged.exits(0, &["acknowledged: the view 'shares' has null", "leaves out 2 events"]);
-    assert_eq!(meter.csv("SELECT share FROM shares"), ["12.000000"]);
+    assert_eq!(meter.csv("SELECT share FROM shares"), ["12.0"]);
     meter.csv("REFRESH MATERIALIZED VIEW shares; CREATE SNAPSHOT billed");
     check(&meter, "shares", &[]);
     check(&meter, "shares AT (SNAPSHOT => 'billed')", &[]);

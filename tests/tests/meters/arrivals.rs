@@ -87,7 +87,10 @@ fn statements_keep_the_time_that_an_event_has_got(cluster: Cluster) {
     assert_eq!([&receipt["accepted"], &receipt["dead_count"]], [2, 2]);
     meter.csv("INSERT INTO usage VALUES ('e', '2024-05-06 09:00:00', 16)");
     let first = meter.csv(EVENTS);
-    assert_eq!([&first[0], &first[2]], ["a,2024-05-05 08:00:00.123456", "e,2024-05-06 09:00:00"]);
+    assert_eq!(
+        [&first[0], &first[2]],
+        ["a,2024-05-05 08:00:00.123456+00", "e,2024-05-06 09:00:00+00"]
+    );
 
     let spend = "INSERT INTO usage (id, n) VALUES ('b', 2) ON CONFLICT DO NOTHING RETURNING id";
     assert_eq!(meter.rows(spend), json!([]));

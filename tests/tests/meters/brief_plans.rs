@@ -12,7 +12,7 @@ use super::meter::Meter;
 const TABLE: &str = "
     CREATE TABLE t (k bigint, name text, n numeric CHECK (n < 1000), price numeric(8, 2), at timestamptz, day date,
         tags jsonb, PRIMARY KEY (name, k));
-    INSERT INTO t (k, name, n) SELECT i / 2, chr(97 + i % 2), i % 7 FROM generate_series(0, 2999) AS numbers (i)";
+    INSERT INTO t (k, name, n) SELECT i / 2.0, chr(97 + i % 2), i % 7 FROM generate_series(0, 2999) AS numbers (i)";
 
 const KEYS: &[&str] = &["1", "2", "3", "-4", "1400"];
 const NAMES: &[&str] = &["a", "b", "", "7"];
@@ -92,7 +92,7 @@ fn changes_by_key_equal_those_of_a_temporary_table() {
 /// The customer `a` has more rows than a chunk, and the event of the customer `7` fails in the view.
 const METER: [&str; 3] = [
     "CREATE STREAM usage (id bigint PRIMARY KEY, time timestamptz, name text, k bigint, n bigint) WITH (time = 'time')",
-    "CREATE MATERIALIZED VIEW hourly AS SELECT date_trunc('hour', time) AS hour, name, k, sum(n) AS n, sum(100 / n) AS share
+    "CREATE MATERIALIZED VIEW hourly AS SELECT date_trunc('hour', time) AS hour, name, k, sum(n) AS n, sum(100.0 / n) AS share
      FROM usage GROUP BY ALL",
     "INSERT INTO usage SELECT i, timestamp '2024-03-31' + i % 48 * interval '1 hour', CASE WHEN i = 0 THEN '7' WHEN i % 9 = 0 THEN 'b' ELSE 'a' END,
      i % 1401, i FROM generate_series(0, 9999) AS numbers (i)",
@@ -113,7 +113,7 @@ const LOOK_UPS: [(&str, &[&str]); 12] = [
         NAMES,
     ),
     ("SELECT DISTINCT hour FROM hourly WHERE name = $1 AND name > $2", NAMES),
-    ("SELECT sum(1 / (k - 2)) FROM hourly WHERE name = $1 AND k = $2", KEYS),
+    ("SELECT sum(1.0 / (k - 2)) FROM hourly WHERE name = $1 AND k = $2", KEYS),
     (
         "SELECT sum(h.n * p.price) FROM hourly h JOIN prices p USING (name) WHERE name = $1 AND k = $2",
         KEYS,
@@ -150,7 +150,11 @@ fn look_ups_with_parameters_and_with_literals_equal_those_of_the_stages() {
 fn a_look_up_over_http_names_its_columns_and_its_cut_and_follows_a_name_to_another_object() {
     let meter = Meter::up(1, &METER);
     let ask = |name: &str| {
-        meter.ask(&format!("SELECT max(name = '{name}') FROM hourly WHERE name = 'b'")).json()
+        meter
+            .ask(&format!(
+                "SET dialect = 'cortado'; SELECT max(name = '{name}') FROM hourly WHERE name = 'b'"
+            ))
+            .json()
     };
     for name in ["a", "b", "c", "d"] {
         let answer = ask(name);

@@ -78,7 +78,9 @@ fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
     let first = "SELECT min(time), max(tokens), min(cost) FILTER (WHERE cost > 0), max(day), max(seen) FROM usage";
     assert_eq!(
         meter.csv(first),
-        ["2025-02-28 23:30:00,9007199254740993,0.0000000047,2022-08-17,2025-03-01 00:00:00.5"]
+        [
+            "2025-02-28 23:30:00+00,9007199254740993,0.0000000047,2022-08-17,2025-03-01 00:00:00.5+00"
+        ]
     );
 
     let check = |door: &str, send: &dyn Fn()| {
@@ -140,7 +142,12 @@ fn a_published_table_keeps_what_fits_no_column(cluster: Cluster) {
     publish(&meter, "usage", "b.txt")
         .args(&["--read", "format=csv"])
         .run()
-        .exits(1, &["1 of the rows were rejected"]);
+        .exits(1, &["line 3: the row is malformed"]);
+    assert_eq!(meter.csv("SELECT id FROM usage"), ["x"]);
+    publish(&meter, "usage", "b.txt")
+        .args(&["--read", "format=csv", "--max-rejects", "1"])
+        .run()
+        .ok();
     meter.write("c.csv", "k,v\na,1\n");
     publish(&meter, "usage", "c.csv").run().exits(2, &["none of the stream's columns"]);
 

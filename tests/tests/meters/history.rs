@@ -127,7 +127,7 @@ fn a_replacement_can_be_taken_back_after_a_restart() {
         (answer["rows"].clone(), answer["warnings"].to_string())
     };
     let whole = (json!([[10], [1_100], [5]]), "[]".to_owned());
-    meter.csv(&format!("SET dialect = 'postgres'; {first}"));
+    meter.csv(&format!("SET dialect = 'cortado'; {first}"));
     assert_eq!(months("n"), whole);
 
     let narrow = first.replace("GROUP", "AND tokens > 5 GROUP");

@@ -283,7 +283,7 @@ fn a_timestamp_that_no_column_reads_is_the_time_of_its_event(cluster: Cluster) {
         Product::on(cluster, "(identifier text PRIMARY KEY, time timestamp DEFAULT now())");
     let form = "event_name=x&payload[value]=1&identifier=a&timestamp=1714896000";
     assert_eq!(product.post(V1, &[FORM], form).status, 200);
-    assert_eq!(product.meter.csv("SELECT time FROM usage"), ["2024-05-05 08:00:00"]);
+    assert_eq!(product.meter.csv("SELECT time FROM usage"), ["2024-05-05 08:00:00+00"]);
 }
 
 fn only_the_token_of_a_publisher_for_one_stream_is_taken(cluster: Cluster) {

@@ -50,9 +50,9 @@ fn views_that_are_added_later_have_all_events(cluster: Cluster) {
             "SELECT date_trunc('day', time) AS day, subject, sum(tokens) AS n FROM usage GROUP BY ALL"
         ),
         [
-            "2024-10-31 00:00:00,acme,3",
-            "2024-11-30 00:00:00,acme,92",
-            "2024-11-30 00:00:00,birch,32"
+            "2024-10-31 00:00:00+00,acme,3",
+            "2024-11-30 00:00:00+00,acme,92",
+            "2024-11-30 00:00:00+00,birch,32"
         ]
     );
     let local = "date_trunc('month', time AT TIME ZONE 'Europe/Berlin')";
@@ -71,7 +71,7 @@ fn views_that_are_added_later_have_all_events(cluster: Cluster) {
                 "SELECT window_start, sum(tokens) AS n FROM {hop} WHERE tokens > 8 GROUP BY ALL"
             )
         ),
-        ["2024-11-30 21:00:00,48", "2024-11-30 22:00:00,112", "2024-11-30 23:00:00,64"]
+        ["2024-11-30 21:00:00+00,48", "2024-11-30 22:00:00+00,112", "2024-11-30 23:00:00+00,64"]
     );
     let total =
         "SELECT count(DISTINCT subject) AS subjects, arg_max(tokens, time) AS latest FROM usage";
@@ -155,7 +155,7 @@ fn views_and_streams_mix_with_tables_and_files(cluster: Cluster) {
 
 fn bad_values_are_reported_and_count_once_their_column_is_corrected(cluster: Cluster) {
     let meter = filled(cluster);
-    meter.csv("CREATE MATERIALIZED VIEW shares AS SELECT count(*) AS n, max(64 / tokens) AS most FROM usage");
+    meter.csv("CREATE MATERIALIZED VIEW shares AS SELECT count(*) AS n, max(64.0 / tokens) AS most FROM usage");
     let mut precise = prompt(9, "11-30T23:10", "cedar", 10);
     precise["data"]["price"] = json!("0.00000001");
     meter.post(&[prompt(8, "11-30T23:10", "cedar", 0), precise]);

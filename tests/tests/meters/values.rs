@@ -42,7 +42,7 @@ fn a_meter_keeps_small_prices_and_names_a_row_that_fails(cluster: Cluster) {
         json!({ "id": "c", "n": 0 }),
     ]);
     assert_eq!(meter.csv("SELECT n FROM usage"), ["0", "19.99", "1999980.01"]);
-    assert_eq!(meter.csv("SELECT n, cost FROM totals, costs"), ["2000000,0.300000"]);
+    assert_eq!(meter.csv("SELECT n, cost FROM totals, costs"), ["2000000,0.30"]);
     meter.events(&["check"]);
     meter.sql("FROM shares").run().exits(1, &["divides by zero"]);
     for (query, code) in [("FROM shares", "22012"), ("SELECT x FROM totals", "42703")] {
@@ -66,7 +66,7 @@ fn a_view_from_before_an_upgrade_keeps_its_meaning_and_warns() {
     meter.post(&[json!({ "id": "a", "n": 2_000_000 })]);
     assert_eq!(meter.events(&["upgrade", "--json"]).json()["new_schema_set"], 1);
     meter.csv(&view("new", COST));
-    assert_eq!(meter.csv("SELECT old.cost, new.cost FROM old, new"), ["0.000000,0.300000"]);
+    assert_eq!(meter.csv("SELECT old.cost, new.cost FROM old, new"), ["0.000000,0.30"]);
     meter.sql("FROM old").run().exits(0, &["rounds each quotient"]);
     assert!(meter.csv("SHOW VIEWS").concat().contains("rounds each quotient"));
 }

@@ -78,7 +78,7 @@ fn a_derived_token_reads_its_own_rows_until_it_or_its_parent_ends() {
     }
 
     gateway.sql(
-        "CREATE VIEW billing.my_with AS WITH me AS (SELECT token_subject() AS s, '0.6' AS other) \
+        "CREATE VIEW billing.my_with AS WITH me AS (SELECT token_subject() AS s, '1' AS other) \
            SELECT id + other::bigint AS n FROM ids, me WHERE id = s::bigint; \
          GRANT SELECT ON billing.my_with TO portal",
     );
@@ -203,14 +203,14 @@ fn no_answer_depends_on_a_hidden_row() {
     let (gateway, portal) = portal(&cluster);
     let acme = portal.derive("acme", 3_600);
     let probes = [
-        "SELECT * FROM VIEW WHERE 1 / (tokens - 4242) <> 0",
+        "SELECT * FROM VIEW WHERE 1.0 / (tokens - 4242) <> 0",
         "SELECT * FROM VIEW WHERE CASE WHEN subject = 'zeta' THEN subject::int ELSE 1 END = 1",
         "SELECT * FROM VIEW WHERE subject = 'zeta' AND tokens * 9223372036854775807 > 0",
-        "SELECT * FROM VIEW v JOIN (VALUES (0)) t(n) ON n = 1 / (v.tokens - 4242)",
-        "SELECT count(*), max(1 / (tokens - 4242)) FROM VIEW",
+        "SELECT * FROM VIEW v JOIN (VALUES (0)) t(n) ON n = 1.0 / (v.tokens - 4242)",
+        "SELECT count(*), max(1.0 / (tokens - 4242)) FROM VIEW",
         "SELECT 1 WHERE EXISTS (SELECT 1 FROM VIEW WHERE ln(4000 - tokens) > 0)",
-        "SELECT * FROM VIEW ORDER BY 1 / (tokens - 4242) LIMIT 1",
-        "SELECT 1 / (tokens - 7) FROM VIEW",
+        "SELECT * FROM VIEW ORDER BY 1.0 / (tokens - 4242) LIMIT 1",
+        "SELECT 1.0 / (tokens - 7) FROM VIEW",
         "EXPLAIN ANALYZE FROM VIEW",
         "EXPLAIN FROM VIEW",
         "WITH totals AS (FROM VIEW) FROM \"billing.totals AS gateway\"",

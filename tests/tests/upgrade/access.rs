@@ -31,7 +31,11 @@ pub(super) fn the_profile_has_all_rights(cluster: &Released) {
     let (old_job, new_job) = (id_of(cluster, "coffee"), job_id(1));
     let (plan, data) = (cluster.path("inputs/rides.toml"), cluster.path("inputs/rides"));
     let run = ["run", &path_text(&plan), "--data", &path_text(&data), "--job", &new_job];
-    cluster.cortado(&run).args(&["--out", &path_text(&cluster.path("out"))]).run().ok();
+    cluster
+        .cortado(&run)
+        .args(&["--out", &path_text(&cluster.path("out")), "--max-rejects", "100%"])
+        .run()
+        .ok();
     cluster.cortado(&["delete", &old_job]).run().ok();
     let [kept, revoked] = ["kept", "revoked"]
         .map(|name| cluster.json(&["init", "token", name, "--role", "admin"])["id"].clone());

@@ -112,7 +112,10 @@ pub(super) fn finished_jobs_are_computed_again_to_the_same_bytes(cluster: &Relea
 fn resume(cluster: &Released, name: &str) {
     let job = id_of(cluster, &format!("{name}-upload"));
     let (data, out) = (dataset_of(cluster, name), path_text(&cluster.path("resumed")));
-    cluster.cortado(&["resume", &job, "--data", &data, "--out", &out]).run().ok();
+    cluster
+        .cortado(&["resume", &job, "--data", &data, "--out", &out, "--max-rejects", "100%"])
+        .run()
+        .ok();
     also_after_a_restart(cluster, || {
         assert_result(cluster, &job, name);
         assert_recomputed(cluster, &job, name);

@@ -58,6 +58,7 @@ pub(super) fn a_view_that_names_no_retention_keeps_its_windows(cluster: &Release
     });
     let [query, old] =
         ["sql", "csv"].map(|kind| answers::text(cluster, &format!("sql/stored/days.{kind}")));
+    let query = format!("SET dialect = 'cortado'; {query}");
     also_after_a_restart(cluster, || assert_eq!(csv(cluster, &query), old));
 }
 

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use cortado_engine::MaxRejects;
 use clap::{Args, Subcommand};
+use cortado_engine::MaxRejects;
 use cortado_protocol::stream::{Cursor, Place};
 
 use crate::Error;

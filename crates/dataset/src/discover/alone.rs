@@ -7,7 +7,7 @@ use super::columns::{Column, Reading};
 use super::numbers::{Numbers, any_number};
 use super::separators::Judge;
 use super::times::{self, Spelling};
-use super::witnesses::Place;
+use super::witnesses::Witness;
 use crate::Error;
 
 pub(super) struct Alone<'t> {
@@ -22,14 +22,17 @@ impl<'t> Alone<'t> {
     }
 
     /// For each column of a file that has such values: its field, the file's reading if it has one, and a value.
-    pub(super) fn readings(&self, columns: &[Column]) -> Vec<(usize, Option<Reading>, (Vec<u8>, Place))> {
+    pub(super) fn readings(&self, columns: &[Column]) -> Vec<(usize, Option<Reading>, Witness)> {
         let spellings = super::separators::spellings(self.table);
         let as_numbers = |column: &Column| {
             let notation = (self.table.files.unit_of(&column.name), &spellings[..]);
             Numbers::of(column.values(), &self.reader, notation).filter(|own| !own.are_codes())
         };
         let numbers = Vec::from_iter(columns.iter().map(as_numbers));
-        let (judge, days) = (Judge::new(self.table, &numbers), times::evident_days(columns));
+        let (judge, days) = (
+            Judge::new(self.table, &numbers),
+            times::evident_days(columns.iter().map(Column::values)),
+        );
         let reading = |(field, column): (usize, &Column)| {
             let (value, reading) = match &numbers[field] {
                 Some(own) => {

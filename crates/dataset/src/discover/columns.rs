@@ -7,7 +7,7 @@ use cortado_engine::{Renamed, Type};
 use cortado_protocol::job::FileSpec;
 use percent_encoding::percent_decode_str;
 
-use super::witnesses::{Place, Witnesses};
+use super::witnesses::{Place, Witness, Witnesses};
 use crate::error::Untyped;
 use crate::parquet::Shape;
 
@@ -82,7 +82,7 @@ pub(super) struct Column {
     /// Whether a value has blanks around it. Its witness has none.
     pub(super) is_padded: bool,
     /// For each reading that a file alone gives to values with two, one of these values. `None` is no reading.
-    pub(super) alone: BTreeMap<Option<Reading>, (Vec<u8>, Place)>,
+    pub(super) alone: BTreeMap<Option<Reading>, Witness>,
     /// Those of [`MARKERS`] that it has.
     pub(super) markers: BTreeSet<&'static str>,
     /// Of its other values that are not null.
@@ -125,17 +125,29 @@ impl Column {
 
     /// Where one of those values stands that is a text, or else has it.
     pub(super) fn place_of(&self, text: &[u8]) -> Option<Place> {
-        let mut all = self.witnesses.iter().chain(self.alone.values().map(|(value, place)| (&value[..], *place)));
+        let mut all = self
+            .witnesses
+            .iter()
+            .chain(self.alone.values().map(|(value, place)| (&value[..], *place)));
         let part = || all.clone().find(|(value, _)| memchr::memmem::find(value, text).is_some());
         let part = part();
         all.find(|(value, _)| *value == text).or(part).map(|(_, place)| place)
     }
 
     /// The sentence about why it stays text. `files` are the names of all files.
-    pub(super) fn sentence(&self, Untyped { example, why }: &Untyped, files: &[String]) -> String {
-        let place = self.place_of(example).filter(|_| !self.is_folder).and_then(|Place { file, line }| {
-            Some(format!("{}{}: ", files.get(file)?, line.map(|line| format!(", line {line}")).unwrap_or_default()))
-        });
+    pub(super) fn sentence(
+        &self,
+        Untyped { example, why, .. }: &Untyped,
+        files: &[String],
+    ) -> String {
+        let place =
+            self.place_of(example).filter(|_| !self.is_folder).and_then(|Place { file, line }| {
+                Some(format!(
+                    "{}{}: ",
+                    files.get(file)?,
+                    line.map(|line| format!(", line {line}")).unwrap_or_default()
+                ))
+            });
         format!("{}column '{}' {why}", place.unwrap_or_default(), self.name)
     }
 
@@ -228,7 +240,11 @@ impl Columns {
                 let count = self.all.len();
                 let column = self.place(&[text(key)])[0];
                 self.all[column].is_folder |= column == count;
-                self.all[column].add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()], Place::default());
+                self.all[column].add(
+                    text(value).as_bytes(),
+                    &[NULL_FOLDER.to_owned()],
+                    Place::default(),
+                );
             }
         }
     }

@@ -88,7 +88,8 @@ pub(super) fn read(
 
 /// Hands all of a file to `count`. Each piece begins with the first row that is not read yet.
 fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Result<u64, Error> {
-    let (mut piece, mut all) = (Piece { text: Vec::new(), is_first: true, line: Some(1), is_last: false }, 0);
+    let (mut piece, mut all) =
+        (Piece { text: Vec::new(), is_first: true, line: Some(1), is_last: false }, 0);
     while !piece.is_last {
         piece.is_last = (source.read(&mut piece.text, WHOLE_BYTES)? as u64) < WHOLE_BYTES;
         let Counted { rows, mut bytes } = count(&piece);

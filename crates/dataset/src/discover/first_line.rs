@@ -33,9 +33,22 @@ pub(super) fn settle(
     let verdicts = Vec::from_iter(
         samples.iter().filter_map(|sample| Some((&sample.name, judge(table, sample)?))),
     );
-    let Some(&(name, verdict)) = verdicts.iter().max_by_key(|(_, verdict)| *verdict) else { return Ok(()) };
-    let skipped = found.keys.iter().find(|(key, _)| *key == "skip").map(|(_, lines)| lines.clone());
-    if let Some(lines) = skipped.filter(|_| !matches!(verdict, Verdict::Header | Verdict::LikelyHeader)) {
+    let Some(&(name, verdict)) = verdicts.iter().max_by_key(|(_, verdict)| *verdict) else {
+        return Ok(());
+    };
+    let skipped = table.files.skip.filter(|_| found.keys.iter().any(|(key, _)| *key == "skip"));
+    // A line without a delimiter, or one that an empty line sets off, is a title.
+    let may_be_record = |lines: &u64| {
+        let delimiter = table.files.dialect().delimiter;
+        let is_filled = |line: &[u8]| line.trim_ascii().iter().any(|byte| *byte != delimiter);
+        samples.iter().any(|sample| {
+            let mut above = sample.text.split(|byte| *byte == b'\n').take(*lines as usize);
+            above.all(|line| line.contains(&delimiter) && is_filled(line))
+        })
+    };
+    if let Some(lines) = skipped.filter(may_be_record)
+        && !matches!(verdict, Verdict::Header | Verdict::LikelyHeader)
+    {
         let message = format!(
             "{name}, line 1: this may be a title, the header or a row; --read skip={lines} leaves it out, and --read skip=0 keeps it"
         );

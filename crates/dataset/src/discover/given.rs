@@ -40,7 +40,9 @@ impl Wanted {
             "int32" | "long" if is_length => Self::Plain(Type::Int),
             "char" | "character" if is_length => Self::Plain(Type::Text),
             name => match Type::named(name)? {
-                Type::Timestamp if name == "timestamp" || name == "datetime" => Self::Time(Type::LocalTimestamp, format),
+                Type::Timestamp if name == "timestamp" || name == "datetime" => {
+                    Self::Time(Type::LocalTimestamp, format)
+                }
                 ty @ (Type::Date | Type::Timestamp | Type::LocalTimestamp) => {
                     Self::Time(ty, format)
                 }

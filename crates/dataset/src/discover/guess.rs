@@ -61,7 +61,7 @@ pub(super) fn types(
     let mut chooser = Chooser {
         reader: &reader,
         spellings: &spellings,
-        days: times::evident_days(columns),
+        days: times::evident_days(columns.iter().map(Column::values)),
         is_in_doubt: separators.is_in_doubt,
         has_rules_3,
         files,
@@ -78,9 +78,9 @@ pub(super) fn types(
         let spelled =
             numbers.as_ref().map(|numbers| own.clone().map(|(point, _)| (numbers, point)));
         let choice = match given.of(name) {
-            Some(wanted) => chooser.complete(wanted, column, spelled).map_err(|why| {
-                Error::BadInput(column.sentence(&why, files))
-            })?,
+            Some(wanted) => chooser
+                .complete(wanted, column, spelled)
+                .map_err(|why| Error::BadInput(column.sentence(&why, files)))?,
             None => chooser.guess(column, spelled),
         };
         let said = said.iter().rfind(|(other, _)| other == name).map(|(_, unit)| unit);
@@ -99,7 +99,8 @@ pub(super) fn types(
             // Only all rows show whether each file has its own evidence.
             chooser.is_in_doubt |= files.len() > 1 && (*point == b',' || thousands.is_some());
             let is_of_text = !contents.are_sheets || column.has_text_cells;
-            let value = numbers.in_doubt(&spellings).filter(|value| is_of_text && value.contains(point));
+            let value =
+                numbers.in_doubt(&spellings).filter(|value| is_of_text && value.contains(point));
             if let Some(value) = value.filter(|_| !is_point_said) {
                 let message = column.sentence(&two_readings(value), files);
                 chooser.doubts.push(Doubt::new(Doubted::Integers(name.clone()), message));
@@ -147,15 +148,18 @@ pub(super) fn types(
         } else if is_open && is_empty && has_rules_3 {
             keys.insert("empty".to_owned(), true.into());
         }
-        let described = match is_open && has_rules_3 && column.has_text_cells && choice.rewrites(column) {
-            true if column.values().all(|value| value.iter().all(u8::is_ascii_digit)) => keep_text(choice, keys),
-            true => {
-                // With this key, a query that needs the text gets it.
-                keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
-                choice.described(keys)
-            }
-            false => choice.described(keys),
-        };
+        let described =
+            match is_open && has_rules_3 && column.has_text_cells && choice.rewrites(column) {
+                true if column.values().all(|value| value.iter().all(u8::is_ascii_digit)) => {
+                    keep_text(choice, keys)
+                }
+                true => {
+                    // With this key, a query that needs the text gets it.
+                    keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
+                    choice.described(keys)
+                }
+                false => choice.described(keys),
+            };
         types.push((name.clone(), described));
     }
     found.words.append(&mut chooser.notes);
@@ -171,7 +175,9 @@ fn is_counter(value: &[u8]) -> bool {
 fn of_nested(column: &Column) -> Option<toml::Value> {
     let seen_as = match Vec::from_iter(&column.shapes)[..] {
         [] | [Shape::Plain] => return None,
-        [Shape::List] => Some(format!("{}[]", Choice::from(column.declared.unwrap_or(Type::Text)).name)),
+        [Shape::List] => {
+            Some(format!("{}[]", Choice::from(column.declared.unwrap_or(Type::Text)).name))
+        }
         [Shape::Json] => Some("jsonb".to_owned()),
         _ => None,
     };
@@ -274,7 +280,10 @@ impl Chooser<'_> {
         let guessed = guessed.and_then(|choice| {
             match self.has_rules_3 || choice.is_text() || column.markers.is_empty() {
                 true => Ok(choice),
-                false => Err(null_advice(&Vec::from_iter(column.markers.iter().copied()), "other values")),
+                false => Err(null_advice(
+                    &Vec::from_iter(column.markers.iter().copied()),
+                    "other values",
+                )),
             }
         });
         let name = &column.name;
@@ -298,7 +307,8 @@ impl Chooser<'_> {
 
     fn doubt(&mut self, column: &Column, why: &Untyped) {
         self.notes.push(format!("'{}' is in doubt", column.name));
-        self.doubts.push(Doubt::new(Doubted::Column(column.name.clone()), column.sentence(why, self.files)));
+        let about = if why.is_for_words { Doubted::Words } else { Doubted::Column };
+        self.doubts.push(Doubt::new(about(column.name.clone()), column.sentence(why, self.files)));
     }
 
     /// Fails with the reason why the numbers stay text.
@@ -308,11 +318,16 @@ impl Chooser<'_> {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
             let example = numbers.units.last().map_or("", String::as_str).as_bytes();
-            return Err(Untyped::new(example, format!("has numbers {}, which do not add up", units.join(" and "))));
+            return Err(Untyped::new(
+                example,
+                format!("has numbers {}, which do not add up", units.join(" and ")),
+            ));
         }
         if let Some(value) = numbers.may_be_code() {
             let shown = String::from_utf8_lossy(value);
-            let why = format!("has {shown}, which may be a code or have an exponent; --types '{name}=decimal' reads numbers");
+            let why = format!(
+                "has {shown}, which may be a code or have an exponent; --types '{name}=decimal' reads numbers"
+            );
             return Err(Untyped::new(value, why));
         }
         let ty = numbers.ty(point);
@@ -320,7 +335,9 @@ impl Chooser<'_> {
         match ty {
             Type::Numeric(_) if self.has_rules_3 => Ok(ty),
             Type::Text | Type::Numeric(_) if numbers.scale(point) > 0 => {
-                let why = format!("has numbers of more than 38 digits; --types '{name}=double' rounds them");
+                let why = format!(
+                    "has numbers of more than 38 digits; --types '{name}=double' rounds them"
+                );
                 Err(Untyped::new(&[], why))
             }
             ty => Ok(ty),
@@ -349,7 +366,10 @@ impl Chooser<'_> {
                     Vec::from_iter(all.iter().filter_map(|spelling| spelling.format.clone()));
                 return Ok(Choice { format: Some(formats.into()), ..ty.into() });
             }
-            Err(Untyped::new(&[], "has times in several spellings; read their files one by one, or convert them with strptime"))
+            Err(Untyped::new(
+                &[],
+                "has times in several spellings; read their files one by one, or convert them with strptime",
+            ))
         } else {
             let why = self.stray_words(column).or_else(|| self.unknown_spelling(column));
             why.map_or(Ok(Type::Text.into()), Err)
@@ -362,12 +382,14 @@ impl Chooser<'_> {
         // With a list of formats, a query that needs the text gets it.
         let choice = |spelling: &times::Spelling, may_be_text: bool| {
             let is_other = |reading: &Option<Reading>| *reading != spelling.day().map(Reading::Day);
-            if let Some((_, (value, _))) = column.alone.iter().find(|(reading, _)| is_other(reading))
+            if let Some((_, (value, _))) =
+                column.alone.iter().find(|(reading, _)| is_other(reading))
                 && let [one, other] = times::find(std::iter::once(&value[..]))[..]
             {
                 return Err(two_orders(column, value, [one, other]));
             }
-            let ty = if spelling.ty == Type::Timestamp { kind_of_times(column) } else { spelling.ty };
+            let ty =
+                if spelling.ty == Type::Timestamp { kind_of_times(column) } else { spelling.ty };
             let format =
                 spelling.format.clone().map(|format| match may_be_text && self.has_rules_3 {
                     true => vec![format].into(),
@@ -385,7 +407,10 @@ impl Chooser<'_> {
             [only] => {
                 self.is_in_doubt = true;
                 let (name, format) = (&column.name, only.format.as_deref().unwrap_or_default());
-                let why = format!("may have dates, times or versions; for dates, say --types '{name}={}({format})'", only.ty);
+                let why = format!(
+                    "may have dates, times or versions; for dates, say --types '{name}={}({format})'",
+                    only.ty
+                );
                 return Err(Untyped::new(&[], why));
             }
             [one, other, ..] => [one, other],
@@ -393,7 +418,9 @@ impl Chooser<'_> {
         self.is_in_doubt = true;
         match times::shown([one, other], &self.days) {
             Some(shown) => choice(shown, true),
-            None => Err(two_orders(column, column.values().next().unwrap_or_default(), [one, other])),
+            None => {
+                Err(two_orders(column, column.values().next().unwrap_or_default(), [one, other]))
+            }
         }
     }
 
@@ -403,10 +430,13 @@ impl Chooser<'_> {
         if column.values().all(lookalikes::is_date) {
             let value = column.values().next()?;
             let example = String::from_utf8_lossy(value);
-            return Some(Untyped::new(value, format!(
-                "has dates such as {example} in an unknown spelling; say --types '{name}=date(FORMAT)' or \
+            return Some(Untyped::new(
+                value,
+                format!(
+                    "has dates such as {example} in an unknown spelling; say --types '{name}=date(FORMAT)' or \
                  '{name}=timestamp(FORMAT)' with directives such as %d %m %b %Y %H %M, or convert them with strptime"
-            )));
+                ),
+            ));
         }
         let numbers =
             column.values().map(lookalikes::number_of_amount).collect::<Option<Vec<_>>>()?;
@@ -418,7 +448,10 @@ impl Chooser<'_> {
             None => "convert them with functions of texts".to_owned(),
         };
         let shown = String::from_utf8_lossy(example);
-        Some(Untyped::new(example, format!("has amounts such as {shown} that are not taken for numbers; {advice}")))
+        Some(Untyped::new(
+            example,
+            format!("has amounts such as {shown} that are not taken for numbers; {advice}"),
+        ))
     }
 
     /// The reason, if only a few words or other notations keep a column from having numbers or times.
@@ -445,20 +478,34 @@ impl Chooser<'_> {
         }
         let others = column.values().filter(is_value).map(<[u8]>::trim_ascii);
         others.clone().next()?;
-        let what = match Numbers::of(others.clone(), self.reader, notation) {
+        let numbers = Numbers::of(others.clone(), self.reader, notation);
+        let is_for_words =
+            numbers.as_ref().is_none_or(|numbers| numbers.in_doubt(self.spellings).is_none());
+        let what = match numbers {
             Some(numbers) if numbers.are_codes() || column.is_quoted => return None,
             Some(numbers) if words.is_empty() => return two_notations(&numbers),
             Some(_) => "numbers",
             None if !times::find(others.clone()).is_empty() => "times",
             None => {
+                let is_no_version =
+                    |time: &&[u8]| time.len() > "25.08.23".len() || !time.contains(&b'.');
                 // Such as the number of a day, whose cell has lost its format.
-                let (times, odd): (Vec<_>, Vec<_>) = others.partition(|value| times::is_time(value));
-                let value = odd.first().filter(|_| !times.is_empty() && odd.len() <= STRAY_WORDS)?;
-                let why = format!("has {} among times; correct it in the file", String::from_utf8_lossy(value));
+                let (times, odd): (Vec<_>, Vec<_>) =
+                    others.partition(|value| times::is_time(value));
+                let value = odd
+                    .first()
+                    .filter(|_| times.iter().any(is_no_version) && odd.len() <= STRAY_WORDS)?;
+                let why = format!(
+                    "has {} among times; correct it in the file",
+                    String::from_utf8_lossy(value)
+                );
                 return Some(Untyped::new(value, why));
             }
         };
-        Some(null_advice(&Vec::from_iter(words.iter().map(|word| &**word)), what))
+        Some(Untyped {
+            is_for_words,
+            ..null_advice(&Vec::from_iter(words.iter().map(|word| &**word)), what)
+        })
     }
 
     /// Takes from the values what a given type leaves open.
@@ -494,8 +541,10 @@ impl Chooser<'_> {
                     Some(format) => Some(format.as_str().into()),
                     None => self.of_times(column)?.and_then(|choice| choice.format),
                 };
-                let is_instant = column.declared == Some(Type::Timestamp) || column.values().any(times::has_offset);
-                let ty = if *ty == Type::LocalTimestamp && is_instant { Type::Timestamp } else { *ty };
+                let is_instant = column.declared == Some(Type::Timestamp)
+                    || column.values().any(times::has_offset);
+                let ty =
+                    if *ty == Type::LocalTimestamp && is_instant { Type::Timestamp } else { *ty };
                 Choice { format, ..ty.into() }
             }
         })
@@ -513,22 +562,40 @@ fn two_orders(column: &Column, value: &[u8], both: [&times::Spelling; 2]) -> Unt
         format!("--types '{}={}({format})'", column.name, spelling.ty)
     });
     let shown = String::from_utf8_lossy(value);
-    Untyped::new(value, format!("has {shown}, whose parts can be read in more than one order; say {one} or {other}"))
+    Untyped::new(
+        value,
+        format!(
+            "has {shown}, whose parts can be read in more than one order; say {one} or {other}"
+        ),
+    )
 }
 
 /// The reason, if each value is a number, and no notation reads them all.
 fn two_notations(numbers: &Numbers<'_>) -> Option<Untyped> {
-    let with = |mark| numbers.examples.iter().find(|example| example.iter().rfind(|byte| b".,".contains(byte)) == Some(&mark));
+    let with = |mark| {
+        numbers
+            .examples
+            .iter()
+            .find(|example| example.iter().rfind(|byte| b".,".contains(byte)) == Some(&mark))
+    };
     let (point, comma) = (with(b'.')?, with(b',')?);
     let [one, other] = [point, comma].map(|value| String::from_utf8_lossy(value));
-    Some(Untyped::new(comma, format!("has numbers in two notations, such as {one} and {other}; correct them in the file")))
+    Some(Untyped::new(
+        comma,
+        format!(
+            "has numbers in two notations, such as {one} and {other}; correct them in the file"
+        ),
+    ))
 }
 
 /// Says how some words become null. Empty fields stay null with it.
 fn null_advice(words: &[&str], among: &str) -> Untyped {
     // A string of JSON is one of TOML, and never stands in the single quotes that the shell needs.
-    let all = Vec::from_iter(words.iter().map(|word| serde_json::Value::from(*word).to_string())).join(", ");
+    let all = Vec::from_iter(words.iter().map(|word| serde_json::Value::from(*word).to_string()))
+        .join(", ");
     let quoted = all.replace('\'', r"\u0027");
-    let why = format!("has [{all}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'");
+    let why = format!(
+        "has [{all}] among {among}; if that means no value, say --read 'null=[\"\", {quoted}]'"
+    );
     Untyped::new(words.first().map_or(&[], |word| word.as_bytes()), why)
 }

@@ -190,9 +190,7 @@ impl<'c> Numbers<'c> {
     /// all end in three zeros.
     pub(super) fn look_whole(&self) -> bool {
         let has_currency = self.units.iter().any(|unit| !["%", "$", "£"].contains(&&**unit));
-        has_currency
-            || self.examples.iter().any(|number| !number.contains(&b'.'))
-            || self.are_round
+        has_currency || self.examples.iter().any(|number| !number.contains(&b'.')) || self.are_round
     }
 
     /// Whether the values are dollars or pounds without a point.
@@ -233,10 +231,12 @@ impl<'c> Numbers<'c> {
             .any(|number| Digits::of(number, point).significant > *FLOAT_DIGITS.start())
     }
 
-    /// Whether the values are written as results write numbers.
+    /// Whether the values are written as results write numbers: with one scale, or else with a long fraction as a `numeric`.
     pub(super) fn are_plain(&self) -> bool {
-        let scales = self.examples.iter().map(|number| Digits::of(number, b'.').fraction);
-        BTreeSet::from_iter(scales).len() == 1
+        let digits = || self.examples.iter().map(|number| Digits::of(number, b'.'));
+        (BTreeSet::from_iter(digits().map(|number| number.fraction)).len() == 1
+            || digits()
+                .any(|number| number.fraction > 0 && number.significant > *FLOAT_DIGITS.start()))
             && self.units.is_empty()
             && self.examples.concat().iter().all(|byte| b"0123456789-.".contains(byte))
     }
@@ -255,15 +255,20 @@ impl<'c> Numbers<'c> {
         let scale = most(|number| number.fraction);
         if most(|number| number.whole) + scale > DECIMAL_DIGITS {
             let fits_float = |number: &Digits| {
-                let limit = if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
+                let limit =
+                    if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
                 number.significant <= if number.has_exponent { PRINTED_DIGITS } else { *limit }
             };
             let is_printed = |number: &Digits| {
-                number.is_computed() || number.has_exponent && number.significant >= *FLOAT_DIGITS.start()
+                number.is_computed()
+                    || number.has_exponent && number.significant >= *FLOAT_DIGITS.start()
             };
             let is_numeric = most(|number| number.significant) <= DECIMAL_DIGITS
                 && (scale > 0 || digits.iter().any(|number| number.has_exponent));
-            return match digits.iter().all(fits_float) && self.survive_floats && digits.iter().any(is_printed) {
+            return match digits.iter().all(fits_float)
+                && self.survive_floats
+                && digits.iter().any(is_printed)
+            {
                 true => Type::Float,
                 false if is_numeric => Type::Numeric(0),
                 false => Type::Text,

@@ -42,7 +42,8 @@ pub(super) fn read(
             let place = Place { file, line: piece.line.map(|first| first + at) };
             Some((serde_json::from_slice(line).ok()?, place))
         });
-        let rows = objects.map(|(object, place)| top.add_members(object, (table, place), 0)).count() as u64;
+        let rows = objects.map(|(object, place)| top.add_members(object, (table, place), 0)).count()
+            as u64;
         Counted { rows, bytes: memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1) }
     };
     let covered = excerpt::read((root, table), &sizes, BTreeSet::new(), depth, add)?;
@@ -77,7 +78,12 @@ struct Key {
 }
 
 impl Key {
-    fn add_members(&mut self, Object(members): Object<'_>, within: (&TableSchema, Place), depth: usize) {
+    fn add_members(
+        &mut self,
+        Object(members): Object<'_>,
+        within: (&TableSchema, Place),
+        depth: usize,
+    ) {
         for (position, (Text(key), value)) in members.into_iter().enumerate() {
             // Most objects have their keys in the same order.
             let usual = self.members.get(position).filter(|member| member.column.name == key);

@@ -52,7 +52,9 @@ pub(super) fn read(
         found.warnings.push(BLANK_LINES.to_owned());
     }
     let renamed = contents.renamed.iter();
-    found.words.extend(renamed.map(|(written, name)| format!("'{written}' is called '{name}', since only its case sets it apart")));
+    found.words.extend(renamed.map(|(written, name)| {
+        format!("'{written}' is called '{name}', since only its case sets it apart")
+    }));
     Ok(contents)
 }
 
@@ -107,12 +109,14 @@ fn collect(
         quoting.add(&piece.text[..start], (&piece.text[start..], piece.is_last), file.header.len());
         let mut records = Records::new(table.files.dialect(), &piece.text[start..], piece.is_last);
         let fits = |record: &Vec<_>| [file.header.len(), places[at].len()].contains(&record.len());
-        let (mut line, mut end) = (piece.line.map(|first| first + line_feeds(&piece.text[..start])), start);
+        let (mut line, mut end) =
+            (piece.line.map(|first| first + line_feeds(&piece.text[..start])), start);
         while let Some(record) = records.next() {
             // Blank lines may stand before the record.
             let text = &piece.text[end..start + records.position()];
             let blank = text.len() - text.trim_ascii_start().len();
-            let place = Place { file: at, line: line.map(|line| line + line_feeds(&text[..blank])) };
+            let place =
+                Place { file: at, line: line.map(|line| line + line_feeds(&text[..blank])) };
             (line, end) = (line.map(|line| line + line_feeds(text)), end + text.len());
             if !fits(&record) || table.files.has_header() && repeats(&record, &file.header) {
                 continue;
@@ -178,7 +182,7 @@ fn repeats(record: &[Cow<'_, [u8]>], header: &[String]) -> bool {
     let mut filled = record.iter().zip(header).filter(|(value, _)| !value.is_empty()).peekable();
     filled.peek().is_some()
         && filled.all(|(value, name)| {
-            let value = value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value).trim_ascii();
+            let value = value.trim_ascii();
             // A repeated name has a number behind it.
             matches!(name.as_bytes().strip_prefix(value), Some([] | [b'_', b'0'..=b'9']))
         })

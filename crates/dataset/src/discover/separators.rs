@@ -72,13 +72,20 @@ impl Separators {
             }
         };
         let is_in_doubt = numbers.iter().flatten().any(|column| judge.in_doubt(column).is_some());
-        Self { columns: readings.into_iter().zip(numbers).map(choose).collect(), usual, is_in_doubt }
+        Self {
+            columns: readings.into_iter().zip(numbers).map(choose).collect(),
+            usual,
+            is_in_doubt,
+        }
     }
 }
 
 fn other_separators(numbers: Option<&Numbers<'_>>) -> Untyped {
     let example = numbers.and_then(|numbers| numbers.examples.first());
-    Untyped::new(example.map_or(&[], Vec::as_slice), format!("has other separators than the other numbers; {ADVICE}"))
+    Untyped::new(
+        example.map_or(&[], Vec::as_slice),
+        format!("has other separators than the other numbers; {ADVICE}"),
+    )
 }
 
 /// Why a value such as `1.250` has no reading.
@@ -113,16 +120,25 @@ impl<'j> Judge<'j> {
     }
 
     /// The spellings that give a column its meaning, the most usual first.
-    fn readings(&self, column: &Column, numbers: &Numbers<'_>, has_sheets: bool) -> Result<Vec<Spelling>, Untyped> {
+    fn readings(
+        &self,
+        column: &Column,
+        numbers: &Numbers<'_>,
+        has_sheets: bool,
+    ) -> Result<Vec<Spelling>, Untyped> {
         let mut fitting = numbers.fitting(&self.allowed);
         let &(first, between) = fitting.first().ok_or_else(|| other_separators(Some(numbers)))?;
-        let only_point = numbers.examples.iter().find(|example| example.contains(&b'.') && !example.contains(&b','));
+        let only_point = numbers
+            .examples
+            .iter()
+            .find(|example| example.contains(&b'.') && !example.contains(&b','));
         let point = match (self.in_doubt(numbers), only_point) {
             (Some(value), _) => self.point_of(value, numbers).ok_or_else(|| two_readings(value))?,
             (None, Some(value)) if between == Some('.') && self.allowed.contains(&PLAIN) => {
                 // A value such as `1,5` is weak evidence that `1.250` has thousands. In a sheet, that may be a cell with a number.
                 let has_commas = numbers.examples.concat().contains(&b',');
-                let is_sure = self.delimiter == b';' || !has_commas || numbers.have_point_and_comma();
+                let is_sure =
+                    self.delimiter == b';' || !has_commas || numbers.have_point_and_comma();
                 if has_sheets || !is_sure {
                     return Err(two_readings(value));
                 }
@@ -149,7 +165,9 @@ impl<'j> Judge<'j> {
             (b';', ..) | (_, _, true) => None,
             (_, true, _) => Some(b'.'),
             _ if value.contains(&b'.') => (!numbers.look_whole()).then_some(b'.'),
-            (delimiter, ..) => (delimiter == b',' && numbers.are_whole_dollars_or_pounds()).then_some(b'.'),
+            (delimiter, ..) => {
+                (delimiter == b',' && numbers.are_whole_dollars_or_pounds()).then_some(b'.')
+            }
         }
     }
 

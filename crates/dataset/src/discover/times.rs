@@ -5,8 +5,6 @@ use std::sync::LazyLock;
 
 use cortado_engine::{TimeReader, Type, parse_date};
 
-use super::columns::Column;
-
 /// Spellings of days besides ISO 8601. With hyphens, three short numbers may be a bank code.
 const DAYS: [&str; 20] = [
     "%d/%m/%Y",
@@ -110,16 +108,21 @@ pub(super) fn find_mixed<'v>(
 }
 
 /// How the columns that leave no doubt about it write days.
-pub(super) fn evident_days(columns: &[Column]) -> BTreeSet<&'static str> {
-    let only = |column: &Column| match find(column.values())[..] {
+pub(super) fn evident_days<'v, V: Iterator<Item = &'v [u8]> + Clone>(
+    columns: impl Iterator<Item = V>,
+) -> BTreeSet<&'static str> {
+    let only = |values| match find(values)[..] {
         [only] => only.day(),
         _ => None,
     };
-    columns.iter().filter_map(only).collect()
+    columns.filter_map(only).collect()
 }
 
 /// The one of two spellings that other columns have.
-pub(super) fn shown(both: [&'static Spelling; 2], days: &BTreeSet<&str>) -> Option<&'static Spelling> {
+pub(super) fn shown(
+    both: [&'static Spelling; 2],
+    days: &BTreeSet<&str>,
+) -> Option<&'static Spelling> {
     let is_shown = |spelling: &&Spelling| spelling.day().is_some_and(|day| days.contains(day));
     match Vec::from_iter(both.into_iter().filter(is_shown))[..] {
         [shown] => Some(shown),

@@ -22,10 +22,13 @@ pub(super) struct Place {
     pub(super) line: Option<u64>,
 }
 
+/// A value, and where it stands.
+pub(super) type Witness = (Vec<u8>, Place);
+
 /// Of each [`shape`]: the first value, the greatest one, and the first one that fails each test.
 #[derive(Default)]
 pub(super) struct Witnesses {
-    values: Vec<(Vec<u8>, Place)>,
+    values: Vec<Witness>,
     /// Beyond [`MOST_SHAPES`], all new shapes count as one.
     shapes: BTreeMap<u64, Shape>,
 }

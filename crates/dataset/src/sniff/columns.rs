@@ -30,7 +30,9 @@ pub(super) fn of_headers(table: &TableSchema, files: &[Scanned], found: &mut Fin
     });
     let empty = files.iter().filter(|file| file.spec.header.is_empty()).count() as u64;
     found.words.extend(words.chain((empty > 0).then(|| counted(empty, "empty file"))));
-    found.doubts.extend((0..table.columns.len()).filter_map(|column| renamed(table, column, files)));
+    found
+        .doubts
+        .extend((0..table.columns.len()).filter_map(|column| renamed(table, column, files)));
 }
 
 /// A doubt if a file lacks a column, and has another one in its place.
@@ -51,10 +53,17 @@ fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<Doub
     })?;
     let name = &table.columns[column].name;
     let advice = match table.files.is_discovered() {
-        true => format!("if both are one column, read coalesce({}, {}); if not, --types '{name}={}' confirms it", quoted(name), quoted(other), table.columns[column].ty.ty),
+        true => format!(
+            "if both are one column, read coalesce({}, {}); if not, --types '{name}={}' confirms it",
+            quoted(name),
+            quoted(other),
+            table.columns[column].ty.ty
+        ),
         false => "rename it in the file, or give the plan both columns".to_owned(),
     };
-    let message = format!("{file} has '{other}' where other files have '{name}', which would be null there; {advice}");
+    let message = format!(
+        "{file} has '{other}' where other files have '{name}', which would be null there; {advice}"
+    );
     Some(Doubt::new(Doubted::Renamed(name.clone(), other.clone()), message))
 }
 

@@ -67,10 +67,17 @@ pub(super) fn find(dialect: Dialect, sample: &Sample) -> Option<Found> {
         _ if above.iter().all(is_about) && (rows > 0 || is_set_off) => Above::Keys,
         _ if rows == 0 => return None,
         // Such as `Account,7788` above a wide table.
-        _ if fields > 3 && !is_header(first) && above.iter().all(|record| is_about(record) || reach(record) == 2) => Above::Keys,
+        _ if fields > 3
+            && !is_header(first)
+            && above.iter().all(|record| is_about(record) || reach(record) == 2) =>
+        {
+            Above::Keys
+        }
         _ if above.iter().all(is_unlike) && !has_table => Above::Values,
         // Lines such as `Project,7001` are as wide as a table of two columns. A single row of words may lack its numbers.
-        _ if rows > 1 && !is_header(first) && has_words_above(header, &records[at + 1]) => Above::Table,
+        _ if rows > 1 && !is_header(first) && has_words_above(header, &records[at + 1]) => {
+            Above::Table
+        }
         _ if reach(first) == fields || first.len() == header.len() && reach(first) > fields => {
             return None;
         }
@@ -81,7 +88,8 @@ pub(super) fn find(dialect: Dialect, sample: &Sample) -> Option<Found> {
 
 /// Whether a header has a word above each value of a row, and none that stands for a missing value.
 fn has_words_above(header: &Record<'_>, row: &Record<'_>) -> bool {
-    let is_gap = |name: &[u8]| GAPS.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(name.trim_ascii()));
+    let is_gap =
+        |name: &[u8]| GAPS.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(name.trim_ascii()));
     row.iter().zip(header).filter(|(value, _)| is_value(value)).all(|(_, name)| !is_gap(name))
 }
 

@@ -2,8 +2,8 @@
 //! the usual reading rejects records.
 
 use cortado_engine::TableSchema;
-use cortado_engine::sql::Doubted;
 use cortado_engine::csv::{Dialect, Survey};
+use cortado_engine::sql::Doubted;
 
 use super::sample::{Findings, Sample};
 

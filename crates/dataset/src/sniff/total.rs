@@ -123,7 +123,20 @@ fn ends_with_total(table: &TableSchema, sample: &Sample) -> Option<bool> {
     let mut empty = (0..last.len()).filter(|field| last[*field].is_empty());
     let lacks = empty.any(|field| others().all(|record| !record[field].is_empty()));
     let sum = if sample.whole { Sum::Exact } else { Sum::Part };
-    Some(lacks && has_sum(table, (&layout, sum), &last, &others().collect::<Vec<_>>()))
+    // The numbers 1, 2 and 3 of rows add up by chance. They count only as the one column of amounts.
+    let (others, mut last) = (Vec::from_iter(others()), last.clone());
+    let numeric = layout.columns().iter().filter(|(_, column)| table.columns[*column].is_numeric());
+    let is_alone = numeric.count() == 1;
+    for field in (0..last.len()).filter(|field| *field == 0 || !is_alone) {
+        let number = |record: &Record<'_>| str::from_utf8(&record[field]).ok()?.parse::<u8>().ok();
+        let numbers = others.iter().chain([&last]).map(number).collect::<Option<Vec<_>>>();
+        if numbers
+            .is_some_and(|all| all.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1])))
+        {
+            last[field] = Cow::default();
+        }
+    }
+    Some(lacks && has_sum(table, (&layout, sum), &last, &others))
 }
 
 fn is_label(field: &[u8]) -> bool {

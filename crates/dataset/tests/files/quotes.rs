@@ -49,7 +49,8 @@ fn files_that_never_quote_or_escape_with_backslashes_are_found() {
     );
     Case::file("k,v\na\\,b,1\n").gives("\"a,b\",1.00", 0, "a backslash escapes");
     Case::file("k,v\nC:\\temp,1\n\"D:\\\",2\n").gives("C:\\temp,1.00|D:\\,2.00", 0, "");
-    Case::file("k,n,v\na,\"x,1\nb,7\",2\n").gives("a,2.00", 0, "say quote = \"\"");
+    Case::file("k,n,v\na,\"x,1\nb,7\",2\n").fails("say --read quote=");
+    Case::file("k,n,v\na,\"x,1\nb,7\",2\n").saying("quote = '\"'").gives("a,2.00", 0, "");
     Case::file("k, \"v\"\n\"a, b\", 1\n").gives("\"a, b\",1.00", 0, "blanks");
 }
 

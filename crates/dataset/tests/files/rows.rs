@@ -29,7 +29,7 @@ fn a_delimiter_at_the_end_of_only_the_header_or_the_rows_does_not_count() {
 }
 
 #[test]
-fn a_total_gets_a_warning_and_a_footer_is_left_out() {
+fn a_total_is_in_doubt_and_a_footer_is_left_out() {
     let many = "a,0\n".repeat(100_000);
     let count =
         |case: Case| Case { query: "aggregates = { n = 'count(*)', s = 'sum(v)' }", ..case };
@@ -37,7 +37,8 @@ fn a_total_gets_a_warning_and_a_footer_is_left_out() {
         ("k,v\na,1\nb,2\n,3\n".to_owned(), "3,6.00", "2,3.00"),
         (format!("k,v\n{many}b,2\nGrand Total:,2\r\n,\n\n"), "100002,4.00", "100001,2.00"),
     ] {
-        count(Case::file(&text)).gives(with, 0, "footer = 1");
+        count(Case::file(&text)).fails("--read footer=1");
+        count(Case::file(&text).saying("footer = 0")).gives(with, 0, "");
         count(Case::file(&text).saying("footer = 1")).gives(
             without,
             0,
@@ -53,11 +54,9 @@ fn a_column_that_may_be_null_may_be_missing_in_some_files() {
     let files = [("1.csv", "title\nk\na\n"), ("2.csv", "title\nv;k\n1;b\n")];
     Case::of(&files).gives("a,|b,1.00", 0, "'v' is missing and null in 1.csv");
     Case::of(&files).with("k = 'text', v = 'int'").fails("is missing");
-    Case::of(&[("1.csv", "k,w\na,1\n"), ("2.csv", "k,v\nb,2\n")]).gives(
-        "a,|b,2.00",
-        0,
-        "1.csv has 'w' where other files have 'v'",
-    );
+    let renamed = || Case::of(&[("1.csv", "k,w\na,1\n"), ("2.csv", "k,v\nb,2\n")]);
+    renamed().fails("1.csv has 'w' where other files have 'v'");
+    renamed().with("k = 'text', v = 'int?', w = 'int?'").gives("a,,1|b,2,", 0, "");
     Case::file("k,w\na,1\n").fails("column 'v' is missing; the header has: k, w");
     Case::of(&[("1.csv", "k,v\na,1\n"), ("2.csv", "x,y\n1,2\n")])
         .fails("2.csv: column 'k' is missing");

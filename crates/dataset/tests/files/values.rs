@@ -59,25 +59,17 @@ fn a_whole_number_with_three_zeros_is_in_doubt_until_something_decides() {
 }
 
 #[test]
-fn utf_8_stays_whatever_the_neighbours_are() {
-    let late = format!("k,v\n{}Café,1\n", "\n".repeat(200_000));
+fn a_mark_says_the_encoding_and_otherwise_the_plan() {
     let files = [
-        ("a.csv", late.as_bytes()),
+        ("a.csv", "\u{feff}k,v\nCafé,1\n".as_bytes()),
         ("b.csv", b"k,v\nCaf\xe9,2\n"),
-        ("c.csv", "k,v\nCafé,3\n".as_bytes()),
+        ("c.csv", b"k,v\n\xc3\xa9,3\n"),
     ];
     Case::of(&files).saying("encoding = 'latin1'").gives(
-        "Café,1.00|Café,2.00|Café,3.00",
+        "Café,1.00|Café,2.00|Ã©,3.00",
         0,
-        "UTF-8 in c.csv",
+        "windows-1252",
     );
-    Case::file("k,v\nCafé,3\n").saying("encoding = 'utf-16le'").gives(
-        "Café,3.00",
-        0,
-        "UTF-8 in t.csv",
-    );
-    let both = [format!("k,v\né,1\n{}", "\n".repeat(200_000)).as_bytes(), b"\xe9,2\n"].concat();
-    Case::file(both).saying("encoding = 'latin1'").fails("the file has two encodings");
 }
 
 #[test]

@@ -23,8 +23,8 @@ fn wildcards_skip_markers_and_say_so() {
     let case = Case { pattern: "t/_temporary/*/*.csv", ..case };
     case.gives("a,1.00", 0, "");
     let case = Case { pattern: "t/*", ..case };
-    case.gives("a,1.00", 0, "files in folders (t/x) are read with files = \"t/**\"");
-    let case = Case { rules: Rules::V1, ..case };
+    case.fails("files in folders (t/x) are read with files = \"t/**\"");
+    let case = Case { rules: Rules::V1, pattern: "t/_???*", ..case };
     case.gives("a,1.00|a,1.00|a,1.00", 0, "");
     Case { pattern: "t/_[S]*", rules: Rules::NEWEST, ..case }.fails("no file in");
     Case::of(&[("_SUCCESS", "")]).fails("but what is no data: _SUCCESS");

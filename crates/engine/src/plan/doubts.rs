@@ -10,10 +10,13 @@ type Outcome = Result<(Planned, Catalog), Unprepared>;
 
 /// The outcome of planning some work, unless a doubt spoils or explains it.
 pub(super) fn check(work: &Work, catalog: &Catalog, outcome: Outcome) -> Outcome {
-    let doubts = catalog.remarks.iter().flat_map(|(pattern, remarks)| {
-        remarks.doubts.iter().map(move |doubt| (pattern, doubt))
-    });
+    let doubts = catalog
+        .remarks
+        .iter()
+        .flat_map(|(pattern, remarks)| remarks.doubts.iter().map(move |doubt| (pattern, doubt)));
+    let keeps_misfits = matches!(work, Work::Rows(target, _) if target.stream.keeps_misfits);
     let found = doubts.into_iter().find(|(pattern, doubt)| match &outcome {
+        _ if keeps_misfits && matches!(doubt.about, Doubted::Words(_)) => false,
         Ok((planned, settled)) => spoils(doubt, pattern, (catalog, settled), planned),
         Err(Unprepared::Wrong(error)) => explains(doubt, work, error.code),
         Err(_) => false,
@@ -21,12 +24,16 @@ pub(super) fn check(work: &Work, catalog: &Catalog, outcome: Outcome) -> Outcome
     match found {
         None => outcome,
         // More rows may decide it, and they tell the line.
-        Some((pattern, Doubt { about: Doubted::Column(_), .. })) if catalog.sampled.contains(pattern) => {
+        Some((pattern, Doubt { about: Doubted::Column(_) | Doubted::Words(_), .. }))
+            if catalog.sampled.contains(pattern) =>
+        {
             Err(Unprepared::NeedsAllRows(pattern.clone()))
         }
-        Some((_, doubt)) => {
-            Err(SqlError { code: SqlState::INVALID_TEXT, ..SqlError::new(doubt.message.clone(), None) }.into())
+        Some((_, doubt)) => Err(SqlError {
+            code: SqlState::INVALID_TEXT,
+            ..SqlError::new(doubt.message.clone(), None)
         }
+        .into()),
     }
 }
 
@@ -37,7 +44,8 @@ fn spoils(
     (catalog, settled): (&Catalog, &Catalog),
     (compiled, tables): &Planned,
 ) -> bool {
-    let (Some(guessed), Some(files)) = (catalog.files.get(pattern), settled.files.get(pattern)) else {
+    let (Some(guessed), Some(files)) = (catalog.files.get(pattern), settled.files.get(pattern))
+    else {
         return false;
     };
     let own = || tables.iter().filter(|table| table.pattern == files.pattern);
@@ -49,13 +57,18 @@ fn spoils(
     let found = &compiled.found;
     match &doubt.about {
         Doubted::Rows => own().next().is_some(),
-        Doubted::Header => own().next().is_some() && (found.has_wildcard || read().next().is_none()),
+        Doubted::Header => {
+            own().next().is_some() && (found.has_wildcard || read().next().is_none())
+        }
         Doubted::Wildcard => own().next().is_some() && found.has_wildcard,
         // The column that it goes into may have said how it is read.
-        Doubted::Column(name) => place(name).is_some_and(|at| {
-            guessed.columns.get(at) == files.columns.get(at) && !found.as_texts.contains(&(pattern.clone(), at))
+        Doubted::Column(name) | Doubted::Words(name) => place(name).is_some_and(|at| {
+            guessed.columns.get(at) == files.columns.get(at)
+                && !found.as_texts.contains(&(pattern.clone(), at))
         }),
-        Doubted::Integers(name) => place(name).is_some_and(|at| found.as_integers.contains(&(pattern.clone(), at))),
+        Doubted::Integers(name) => {
+            place(name).is_some_and(|at| found.as_integers.contains(&(pattern.clone(), at)))
+        }
         Doubted::Renamed(name, other) => place(name).is_some() && place(other).is_none(),
     }
 }
@@ -65,13 +78,22 @@ fn explains(doubt: &Doubt, work: &Work, code: SqlState) -> bool {
     let is_missing = code == SqlState::UNDEFINED_COLUMN;
     match &doubt.about {
         Doubted::Rows | Doubted::Header | Doubted::Wildcard => is_missing,
-        Doubted::Column(name) => {
+        Doubted::Column(name) | Doubted::Words(name) => {
+            let name = name.to_lowercase();
             let is_word = |c: char| c.is_alphanumeric() || c == '_';
             let names = |text: String| {
-                let mut places = text.match_indices(&name.to_lowercase());
-                places.any(|(at, own)| !text[..at].ends_with(is_word) && !text[at + own.len()..].starts_with(is_word))
+                let mut places = text.match_indices(&name);
+                places.any(|(at, own)| {
+                    !text[..at].ends_with(is_word) && !text[at + own.len()..].starts_with(is_word)
+                })
             };
-            ![SqlState::UNDEFINED_COLUMN, SqlState::UNDEFINED_TABLE, SqlState::SYNTAX, SqlState::GROUPING].contains(&code)
+            ![
+                SqlState::UNDEFINED_COLUMN,
+                SqlState::UNDEFINED_TABLE,
+                SqlState::SYNTAX,
+                SqlState::GROUPING,
+            ]
+            .contains(&code)
                 && work.queries().iter().any(|(_, query)| names(query.text.to_lowercase()))
         }
         Doubted::Integers(_) | Doubted::Renamed(..) => false,

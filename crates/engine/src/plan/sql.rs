@@ -11,9 +11,9 @@ use cortado_types::{Language, Type};
 use serde::{Deserialize, Serialize};
 
 use super::compiled::{Compiled, Planned, check_output};
-use super::{doubts, file_types};
 use super::push_into_upload::{Chain, Uploads};
 use super::types::{LIST_LIMIT, Shape};
+use super::{doubts, file_types};
 
 /// How the text begins. No TOML does.
 pub(super) const MARK: &str = "{\"sql\":";

@@ -42,7 +42,11 @@ impl Failure {
             Problem::Value { .. } | Problem::Arithmetic { .. } => true,
             _ if problem.is_no_data() => false,
             _ if table.files.is_strict => true,
-            _ => is_misquoted(table, *problem, &rejected_row(table, payload, (*start as usize, *problem))),
+            _ => is_misquoted(
+                table,
+                *problem,
+                &rejected_row(table, payload, (*start as usize, *problem)),
+            ),
         };
         let failing = problems.iter().filter(fails);
         let &(start, problem) = failing.min_by_key(|(start, _)| *start)?;
@@ -109,7 +113,11 @@ impl Failure {
             Problem::Value { .. } => SqlState::INVALID_TEXT,
             // The quote that would tell may be in the part that was cut.
             problem
-                if is_misquoted(table, problem, if self.text.len() > SHOWN_BYTES { b"\"" } else { &self.text }) =>
+                if is_misquoted(
+                    table,
+                    problem,
+                    if self.text.len() > SHOWN_BYTES { b"\"" } else { &self.text },
+                ) =>
             {
                 let place = self.place(table, file);
                 return SqlState::WRONG_GUESS.with(format!(
@@ -136,15 +144,16 @@ impl Failure {
                 if found > expected {
                     "; a value with the delimiter needs quotes"
                 } else {
-                    "; --read footer=1 leaves a last line out"
+                    "; if it is the last line, --read footer=1 leaves it out"
                 },
             ),
             Problem::Unclosed => {
                 ("a quote is never closed".to_owned(), "; if nothing quotes, say --read quote=")
             }
-            Problem::AfterQuote => {
-                ("text follows a closing quote".to_owned(), "; if nothing quotes, say --read quote=")
-            }
+            Problem::AfterQuote => (
+                "text follows a closing quote".to_owned(),
+                "; if nothing quotes, say --read quote=",
+            ),
             _ => (format!("it is longer than {RECORD_BYTES} bytes"), ""),
         };
         let row = if table.files.is_converted() { String::new() } else { format!(": {row}") };

@@ -176,9 +176,10 @@ impl View {
                     .checked_sub(grouping.keys.len())
                     .is_some_and(|at| is_sum(&grouping.aggregates[at])),
                 Op::Rescale(operand, _) | Op::Float(operand) => adds[operand],
-                Op::Call(Function::Cast { .. } | Function::Narrow { .. } | Function::Relabel, ref operands) => {
-                    adds[operands[0]] && (ty.is_numeric() || ty == Type::Float)
-                }
+                Op::Call(
+                    Function::Cast { .. } | Function::Narrow { .. } | Function::Relabel,
+                    ref operands,
+                ) => adds[operands[0]] && (ty.is_numeric() || ty == Type::Float),
                 Op::Coalesce(operand, other) => {
                     adds[operand] && program.literal(other).is_some_and(is_zero)
                 }

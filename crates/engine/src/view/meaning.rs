@@ -259,8 +259,8 @@ impl Reader<'_> {
             (Op::Coalesce(..), [first, _]) => divisors.clone_from(&first.divisors),
             (Op::Call(Function::In, _), [_, ..]) => hashes[1..].sort_unstable(),
             (Op::Call(Function::Cast { lenient, strict, .. }, _), _) => {
- (*lenient, *strict) = (false, false);
-}
+                (*lenient, *strict) = (false, false);
+            }
             (Op::Call(Function::Like(escape), _), [_, _]) => {
                 let pattern = self.text(nodes[1]);
                 escape.take_if(|escape| pattern.is_some_and(|text| !text.contains(*escape)));
@@ -382,7 +382,9 @@ fn literal_hash(literal: Cell<'_>, ty: Type) -> u64 {
 /// Whether an operation only gives its operand another type.
 fn keeps_value(op: &Op, from: Type, to: Type) -> bool {
     match op {
-        Op::Rescale(..) | Op::Align(..) | Op::Float(_) | Op::Call(Function::Narrow { .. }, _) => true,
+        Op::Rescale(..) | Op::Align(..) | Op::Float(_) | Op::Call(Function::Narrow { .. }, _) => {
+            true
+        }
         Op::Call(Function::Relabel, _) => type_name(from) == type_name(to),
         Op::Call(Function::Cast { .. }, _) if from.is_number() => match to.scale() {
             Some(scale) => from.scale().is_some_and(|from| from <= scale),

@@ -68,7 +68,9 @@ impl Lines {
         drop(all);
         rows.check_row_bytes()?;
         let types = || self.select.iter().map(|(field, _)| field.ty);
-        Ok(rows.prints_within(types(), COPY_BYTES).then(|| TypedRows::new(types(), rows, bytes, self.has_offsets)))
+        Ok(rows
+            .prints_within(types(), COPY_BYTES)
+            .then(|| TypedRows::new(types(), rows, bytes, self.has_offsets)))
     }
 
     /// The rows of a chunk in their order.

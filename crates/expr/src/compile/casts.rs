@@ -86,7 +86,9 @@ impl Compiler<'_> {
     /// The value of a cast, within the range of the integer type that it names.
     fn narrowed(&mut self, node: NodeId, name: &DataType, lenient: bool) -> NodeId {
         let bits = match &*plain_name(name) {
-            _ if self.ty(node) != Type::Int || !self.program.has(Choice::StrictCasts) => return node,
+            _ if self.ty(node) != Type::Int || !self.program.has(Choice::StrictCasts) => {
+                return node;
+            }
             "smallint" | "int2" => 16,
             "integer" | "int" | "int4" => 32,
             _ => return node,

@@ -1,7 +1,7 @@
 //! Chooses what an operator between two values computes.
 
-use cortado_types::{Choice, SqlState};
 use cortado_types::Type::{self, Array, Json};
+use cortado_types::{Choice, SqlState};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler, conditions, rows};

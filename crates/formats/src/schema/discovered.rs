@@ -58,6 +58,8 @@ pub enum Doubted {
     Wildcard,
     /// A statement that reads this column, unless it takes the column's characters.
     Column(String),
+    /// The same for a column that only a few words keep from its type. A publisher makes dead letters of these.
+    Words(String),
     /// A statement that stores this column as integers.
     Integers(String),
     /// A statement that reads the first of these columns without the second, which some files have in its place.

@@ -121,7 +121,18 @@ impl Compression {
 
 /// A version of the way in which clients turn files into batches. Nodes read the batches of all versions alike, but a job
 /// that continues must get the bytes that it got before.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    serde::Serialize,
+    serde::Deserialize,
+)]
 pub enum Conversion {
     /// That of TOML plans, and of plans of SQL that name no other.
     #[default]

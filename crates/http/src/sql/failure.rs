@@ -13,8 +13,7 @@ use cortado_sdk::Error;
 use crate::answer::{Refused, refusal};
 
 /// Errors about files name the options of the command line.
-pub(super) const FILE_OPTIONS: &str =
-    r#"over HTTP, --types and --read are "types" and "read" in a JSON body"#;
+pub(super) const FILE_OPTIONS: &str = r#"over HTTP, --types, --read and --max-rejects are "types", "read" and "max_rejects" in a JSON body"#;
 
 /// Why a statement has failed.
 #[derive(Default, Serialize, ToSchema)]

@@ -76,22 +76,23 @@ pub(super) fn too_long() -> Refused {
 impl SqlRequest {
     /// Reads a body: the statements, and the options for them. The content decides on its form, because `curl -d`
     /// calls everything a form, and no statement begins with a brace.
-    pub(super) fn read(body: &[u8]) -> Result<(String, Options), Refused> {
+    pub(super) fn read(body: &[u8]) -> Result<(String, Options, MaxRejects), Refused> {
         let text = str::from_utf8(body).map_err(|_| Refused::bad("the body is no UTF-8 text"))?;
         let text = text.trim_start_matches('\u{feff}');
-        let Self { sql, parameters, types, read, max_rejects } = if text.trim_start().starts_with('{') {
-            if text.len() > BODY_BYTES
-                && serde_json::from_str(text)
-                    .map_or(true, |RawSql { sql }| text.len() - sql.get().len() > BODY_BYTES)
-            {
-                return Err(too_long());
-            }
-            let expected = r#"expected {"sql": "…", "parameters": […]}"#;
-            serde_json::from_str(text)
-                .map_err(|error| Refused::bad(format!("{expected}: {error}")))?
-        } else {
-            Self { sql: text.to_owned(), ..Self::default() }
-        };
+        let Self { sql, parameters, types, read, max_rejects } =
+            if text.trim_start().starts_with('{') {
+                if text.len() > BODY_BYTES
+                    && serde_json::from_str(text)
+                        .map_or(true, |RawSql { sql }| text.len() - sql.get().len() > BODY_BYTES)
+                {
+                    return Err(too_long());
+                }
+                let expected = r#"expected {"sql": "…", "parameters": […]}"#;
+                serde_json::from_str(text)
+                    .map_err(|error| Refused::bad(format!("{expected}: {error}")))?
+            } else {
+                Self { sql: text.to_owned(), ..Self::default() }
+            };
         if sql.len() > SQL_BYTES && bytes_beside_rows(&sql) > SQL_BYTES {
             return Err(too_long());
         }
@@ -104,10 +105,9 @@ impl SqlRequest {
             parameters: parameters.collect::<Result<_, _>>()?,
             types: types.into_iter().collect(),
             read: read.into_iter().map(reading).collect(),
-            max_rejects: MaxRejects::Rows(max_rejects.into()),
             ..Options::default()
         };
-        Ok((sql, options))
+        Ok((sql, options, MaxRejects::Rows(max_rejects.into())))
     }
 }
 

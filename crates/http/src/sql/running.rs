@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use cortado_engine::MaxRejects;
 use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
@@ -33,6 +34,7 @@ pub(super) struct Running {
     pub(super) choices: Choices,
     pub(super) format: Format,
     pub(super) idempotency_key: Option<String>,
+    pub(super) max_rejects: MaxRejects,
     pub(super) permit: Arc<RequestPermit>,
     pub(super) began: Instant,
     /// Takes the response. It closes when the caller goes away.
@@ -81,6 +83,7 @@ impl Running {
         let mut session = session_of(&self.site, &self.caller, dataset, &self.permit, options)?
             .keeping(self.choices.keep.unwrap_or(true))
             .without_receipts()
+            .rejecting(self.max_rejects)
             .idempotent(self.idempotency_key.clone());
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {

@@ -77,14 +77,23 @@ pub(crate) async fn sql(
             "max_rows is for JSON, which can say that rows are left out; use LIMIT",
         ));
     }
-    let (sql, options) = SqlRequest::read(&text)?;
+    let (sql, options, max_rejects) = SqlRequest::read(&text)?;
     let (respond, response) = oneshot::channel();
     let key = headers.get("idempotency-key").map(|key| str::from_utf8(key.as_bytes()));
     let key = key.transpose().map_err(|_| Refused::bad("the Idempotency-Key is no UTF-8 text"))?;
     let (idempotency_key, revoked) = (key.map(str::to_owned), site.until_revoked(&token));
     let site = Arc::clone(&site);
-    let running =
-        Running { site, caller, choices, format, idempotency_key, permit, began, respond };
+    let running = Running {
+        site,
+        caller,
+        choices,
+        format,
+        idempotency_key,
+        max_rejects,
+        permit,
+        began,
+        respond,
+    };
     let answering = async move { running.answer(&sql, options).await };
     drop(threads::scheduler()?.spawn(answering.in_current_span()));
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");

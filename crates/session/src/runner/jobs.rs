@@ -38,7 +38,7 @@ pub(crate) async fn run_job(
         crate::rejects::tell(&done.receipt, run.cx.listener);
         run.cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
     }
-    crate::rejects::check(&done.receipt, run.cx.env.options.max_rejects).map(|()| done)
+    crate::rejects::check(&done.receipt, run.cx.env.max_rejects).map(|()| done)
 }
 
 /// Starts a job, and leaves it to the cluster.

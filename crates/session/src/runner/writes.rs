@@ -127,11 +127,9 @@ impl Run<'_> {
     /// can be resumed.
     async fn make_resumable(&mut self, table: &Table, ready: &mut Ready) -> Result<bool, Error> {
         let plan = &ready.prepared.plan;
-        // Another session would finish the statement in its own settings, and without this one's tables.
-        let is_alone = self.cx.is_alone()
-            && table.temporary.is_none()
-            && !ready.sources.has_private
-            && self.cx.env.variables.settings().is_default();
+        // Another session would finish the statement without this one's tables.
+        let is_alone =
+            self.cx.is_alone() && table.temporary.is_none() && !ready.sources.has_private;
         let has_user = self.txn.port().is_some_and(|port| port.can_resume());
         let Some(rest) = self.cx.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
         else {
@@ -143,7 +141,7 @@ impl Run<'_> {
         let touched = self.txn.catalog().await?.touched();
         let reads = Vec::from_iter(touched.filter(|id| reads_own || *id != table.id));
         if let Work::Write(write) = &mut ready.work {
-            write.rest = Some(serde_json::json!((rest, reads)).to_string());
+            write.rest = Some(serde_json::json!((rest, reads, self.cx.settings())).to_string());
         }
         ready.prepare_again(self.cx)?;
         let writer = self.load_id().await?.job();
@@ -180,7 +178,7 @@ impl Runner {
 fn check_lengths(cx: StatementContext<'_>, table: &Table, written: &Written) -> Result<(), Error> {
     let too_long = written.misfits.iter().find(|(_, misfit)| *misfit == Misfit::TooLong);
     if let Some(column) = too_long.and_then(|(at, _)| table.columns.get(*at))
-        && cx.env.variables.settings().has(Choice::StrictLength)
+        && cx.settings().has(Choice::StrictLength)
     {
         let (name, ty) = (&column.name, column.type_name());
         let message = format!("a text is too long for the column '{name}', which is {ty}");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cortado_dataset::Depth;
 use cortado_engine::Type;
-use cortado_engine::sql::{Prepared, Query, SqlError, Statement, Work};
+use cortado_engine::sql::{self, Catalog, Prepared, Query, SqlError, Statement, Work};
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
@@ -86,7 +86,18 @@ pub(super) async fn run_query(
 }
 
 pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<Answer, Error> {
-    let columns = columns_of(&run.plan_query(query).await?).into_iter();
+    // It gives no values, so what files leave in doubt is only told.
+    let work = work_of(query);
+    let prepare = |catalog: &Catalog| {
+        let mut sure = catalog.clone();
+        sure.remarks.values_mut().for_each(|remarks| remarks.doubts.clear());
+        sql::prepare(PLAN, &work, &sure)
+    };
+    let (prepared, sources) = run.plan(prepare).await?;
+    for doubt in sources.catalog.remarks.values().flat_map(|remarks| &remarks.doubts) {
+        run.cx.warn(&doubt.message);
+    }
+    let columns = columns_of(&prepared).into_iter();
     let rows = columns.map(|(name, ty)| vec![Some(name), Some(type_name(ty))]);
     run.show(&[("column_name", Type::Text), ("column_type", Type::Text)], rows)
 }

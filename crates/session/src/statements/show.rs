@@ -2,8 +2,8 @@
 
 pub(super) mod activity;
 pub(super) mod create;
-mod meaning;
 pub(super) mod grants;
+mod meaning;
 
 use std::collections::BTreeSet;
 

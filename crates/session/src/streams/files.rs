@@ -9,7 +9,7 @@ use cortado_engine::sql::{Query, StreamTarget, Target, TargetColumn, Work, quote
 use cortado_sdk::{Error, blocking};
 use cortado_stream::{Assigner, Column, Columns};
 
-use crate::work::columns_of;
+use crate::work::work_of;
 use crate::{Rows, Run, StatementContext};
 
 /// What decides how the files are read whose values a column gets.
@@ -27,7 +27,7 @@ pub(crate) fn target_by_name(columns: &Columns) -> StreamTarget {
     let by_path =
         |column: &Column| TargetColumn { name: column.path().to_owned(), ..target_column(column) };
     let columns = columns.iter().map(target_column).chain(columns.iter().map(by_path));
-    StreamTarget { columns: columns.collect(), by_name: true }
+    StreamTarget { columns: columns.collect(), by_name: true, keeps_misfits: false }
 }
 
 /// Writes the rows of a pattern to a file of NDJSON, in the order of their times. Returns the number of rejected rows.
@@ -42,8 +42,8 @@ pub(crate) async fn write_events(
         Query::generated(from.clone()),
         StatementContext { listener: &(), is_aside: true, ..run.cx },
     );
-    let found = columns_of(&run.with(silent).plan_query(&all).await?);
-    let mut stream = target_by_name(columns);
+    let found = run.with(silent).describe_work(&work_of(&all)).await?.columns;
+    let mut stream = StreamTarget { keeps_misfits: true, ..target_by_name(columns) };
     let others = Vec::from_iter(
         found.iter().map(|(name, _)| name).filter(|name| columns.receiving(name).is_none()),
     );

@@ -22,14 +22,16 @@ fn errors_have_the_codes_of_postgresql() {
         ("SELECT 1 UNION SELECT true", "42804"),
         ("SELECT n, count(*) FROM 'a.csv'", "42803"),
         ("SELECT n FROM 'a.csv' a, 'a.csv' b", "42702"),
-        ("SELECT 1 / 0", "22012"),
-        ("SELECT 1 / n FROM 'a.csv'", "22012"),
+        ("SELECT 1 / 2", "42725"),
+        ("SELECT 1.0 / 0", "22012"),
+        ("SELECT 1.0 / n FROM 'a.csv'", "22012"),
         ("SELECT t::int FROM 'a.csv'", "22P02"),
-        ("SELECT if(n > 0, 1 / n, t::int) FROM 'a.csv'", "22P02"),
+        ("SELECT if(n > 0, 1.0 / n, t::int) FROM 'a.csv'", "22P02"),
         ("SELECT date 'x'", "22007"),
         ("SELECT 9223372036854775807 + 1", "22003"),
         ("SELECT (SELECT 1 UNION SELECT 2)", "21000"),
         ("SELECT 'a' RLIKE 'b'", "0A000"),
+        ("CREATE TABLE t (a varchar(3)); INSERT INTO t VALUES ('abcdef')", "22001"),
         ("CREATE TABLE t (a int); CREATE TABLE t (a int)", "42P07"),
         ("CREATE TABLE t (a numeric(4, 2)); INSERT INTO t VALUES (123.456)", "22003"),
     ] {
@@ -41,7 +43,6 @@ fn errors_have_the_codes_of_postgresql() {
 #[test]
 fn a_value_that_does_not_fit_its_column_gives_a_warning() {
     for (table, value, rows, warning) in [
-        ("(a varchar(3))", "'abcdef'", "abcdef", Some("is varchar(3)")),
         ("(a varchar(3))", "'äöü'", "äöü", None),
         ("(a decimal(4, 2))", "1.005", "1.01", None),
         ("AS SELECT 0.5 a", "0.25", "0.25 0.5", Some("no declared scale")),
@@ -62,7 +63,7 @@ fn a_value_that_does_not_fit_its_column_gives_a_warning() {
 }
 
 #[test]
-fn converting_a_literal_instant_gives_a_warning() {
+fn converting_a_literal_instant_gives_a_warning_in_the_first_dialect() {
     for (time, rows, warning) in [
         ("timestamp '2024-06-01'", "2024-05-31 19:00:00", Some("is a time in UTC")),
         ("date '2024-06-01'::timestamp", "2024-05-31 19:00:00", Some("is a time in UTC")),
@@ -70,7 +71,7 @@ fn converting_a_literal_instant_gives_a_warning() {
         ("timestamp without time zone '2024-06-01'", "2024-06-01 05:00:00", None),
     ] {
         Bench::with(&[]).expect(
-            &format!("SELECT {time} AT TIME ZONE 'America/Chicago'"),
+            &format!("SET dialect = 'cortado'; SELECT {time} AT TIME ZONE 'America/Chicago'"),
             rows,
             warning,
         );
@@ -79,7 +80,7 @@ fn converting_a_literal_instant_gives_a_warning() {
 
 #[test]
 fn rows_are_typed_chunks() {
-    let rows = Bench::with(&[]).rows("SELECT 1.50, date '1970-01-03', '', NULL, 1 / 8.5 * 17");
+    let rows = Bench::with(&[]).rows("SELECT 1.50, date '1970-01-03', '', NULL, 1 / 8.0 * 16");
     let (chunk, mut two) = (rows.chunks().unwrap().next().unwrap().unwrap(), Vec::new());
     Numeric::of_decimal(2, 0).encode(&mut two);
     let cells = Vec::from_iter(chunk.vectors.iter().map(|vector| vector.cell(0)));
@@ -143,7 +144,7 @@ fn the_last_row_of_a_long_list_gets_its_warning_or_its_error() {
     let (bench, rows) = (Bench::with(&[]), "('x'),".repeat(2_000));
     let script = |last: &str| {
         format!(
-            "CREATE TABLE t (v text); INSERT INTO t VALUES {rows} ({last}); SELECT count(*) FROM t"
+            "SET dialect = 'cortado'; CREATE TABLE t (v text); INSERT INTO t VALUES {rows} ({last}); SELECT count(*) FROM t"
         )
     };
     let converted = "(timestamp '2024-06-01' AT TIME ZONE 'America/Chicago')::text";

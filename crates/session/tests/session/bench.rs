@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use cortado_engine::MaxRejects;
 use cortado_sdk::Error;
 use cortado_session::{
     Answer, Event, Listener, Observer, Options, Progress, Reading, Rows, Script, Session,
@@ -23,7 +24,8 @@ pub(crate) async fn run(
 
 pub(crate) struct Bench {
     pub(crate) folder: TempDir,
-    pub(crate) options: Options,
+    pub(crate) max_rejects: MaxRejects,
+    options: Options,
     warnings: Mutex<String>,
 }
 
@@ -34,7 +36,7 @@ impl Bench {
             .iter()
             .for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
         let options = Options { data: folder.path().into(), ..Options::default() };
-        Self { folder, options, warnings: Mutex::default() }
+        Self { folder, max_rejects: MaxRejects::default(), options, warnings: Mutex::default() }
     }
 
     /// The same with `--read KEY=VALUE`.
@@ -50,7 +52,7 @@ impl Bench {
     }
 
     pub(crate) fn answer(&self, sql: &str) -> Result<Answer, Error> {
-        let mut session = Session::in_process(self.options.clone());
+        let mut session = Session::in_process(self.options.clone()).rejecting(self.max_rejects);
         Runtime::new().unwrap().block_on(run(&mut session, sql, self))
     }
 

@@ -31,7 +31,7 @@ fn ordinary_values_are_read_right() {
 #[test]
 fn a_column_in_doubt_fails_only_the_statements_that_use_it() {
     for (values, line, cause) in [
-        ("4.000 €|650 €|21.500 €", 4, "--read decimal_separator=,"),
+        ("4.000 €|650 €|21.500 €", 2, "--read decimal_separator=,"),
         ("640|8.250", 3, "decimals or thousands"),
         ("04/01/2025|05/01/2025", 3, "--types 'v=date(%m/%d/%Y)'"),
         ("9|10|n/a", 4, r#"--read 'null=["", "n/a"]'"#),
@@ -44,11 +44,16 @@ fn a_column_in_doubt_fails_only_the_statements_that_use_it() {
         let (bench, rows) = (one(&format!("n,v\n{lines}")), lines.lines().count().to_string());
         let told = [&*format!("a.csv, line {line}: column 'v'"), cause];
         for list in ["sum(v)", "max(v)", "*", "count(*) FILTER (v >= '2025-01-01')"] {
-            bench.fails(&format!("SELECT {} FROM 'a.csv'", list.replace("(v >", "(WHERE v >")), &told);
+            bench.fails(
+                &format!("SELECT {} FROM 'a.csv'", list.replace("(v >", "(WHERE v >")),
+                &told,
+            );
         }
+        bench.expect("DESCRIBE 'a.csv'", "n,bigint v,text", Some(cause));
         bench.expect("SELECT sum(n) FROM 'a.csv'", &rows, None);
         bench.expect("SELECT count(replace(v, ',', '')) FROM 'a.csv'", &rows, None);
-        let load = "CREATE TABLE t (v text); INSERT INTO t SELECT v FROM 'a.csv'; SELECT count(v) FROM t";
+        let load =
+            "CREATE TABLE t (v text); INSERT INTO t SELECT v FROM 'a.csv'; SELECT count(v) FROM t";
         bench.expect(load, &rows, None);
         bench.typing("v", "text").expect("SELECT count(v) FROM 'a.csv'", &rows, None);
     }
@@ -79,8 +84,13 @@ fn one_file_is_no_evidence_for_another() {
     two(commas, "k,v\nlinz,\"3,50\"\nlinz,12\n").expect(SUM, "1120.50", None);
     two("k,v\na,1.5\n", "k,v\nb,1.375\n").expect(SUM, "2.875", None);
     let latest = "SELECT max(v) FROM '*.csv'";
-    two("k,v\na,31/01/2025\n", "k,v\nb,04/01/2025\n").fails(latest, &["b.csv, line 2", "more than one order"]);
-    two("k,v\na,31/01/2025\n", "k,v\nb,04/02/2025\nc,14/01/2025\n").expect(latest, "2025-02-04", None);
+    two("k,v\na,31/01/2025\n", "k,v\nb,04/01/2025\n")
+        .fails(latest, &["b.csv, line 2", "more than one order"]);
+    two("k,v\na,31/01/2025\n", "k,v\nb,04/02/2025\nc,14/01/2025\n").expect(
+        latest,
+        "2025-02-04",
+        None,
+    );
 }
 
 #[test]
@@ -88,8 +98,18 @@ fn lines_that_may_be_no_rows_fail_every_statement() {
     let count = "SELECT count(*) FROM 'a.csv'";
     for (text, cause, (key, value), rows) in [
         ("k,v\na,15\nb,27\nTotal,42\n", "--read footer=1 leaves it out", ("footer", 1), "2"),
-        ("k,v\no1,40\no2,50\n\nk,v,zone\no3,1,eu\no4,2,us\no5,3,eu\no6,4,eu\n", "--read skip=4", ("skip", 4), "4"),
-        ("Project,7001\nUnit,hours\nqueue,used\nshort,120\nlong,480\n", "--read skip=2", ("skip", 2), "2"),
+        (
+            "k,v\no1,40\no2,50\n\nk,v,zone\no3,1,eu\no4,2,us\no5,3,eu\no6,4,eu\n",
+            "--read skip=4",
+            ("skip", 4),
+            "4",
+        ),
+        (
+            "Project,7001\nUnit,hours\nqueue,used\nshort,120\nlong,480\n",
+            "--read skip=2",
+            ("skip", 2),
+            "2",
+        ),
     ] {
         one(text).fails(count, &["a.csv", cause]);
         one(text).reading(key, value).expect(count, rows, None);
@@ -98,7 +118,8 @@ fn lines_that_may_be_no_rows_fail_every_statement() {
 
 #[test]
 fn a_footer_is_not_advised_if_a_file_has_none() {
-    let bench = Bench::with(&[("a.csv", "k,v\na,10\nb,20\n"), ("b.csv", "k,v\na,1\nb,2\nTotal,3\n")]);
+    let bench =
+        Bench::with(&[("a.csv", "k,v\na,10\nb,20\n"), ("b.csv", "k,v\na,1\nb,2\nTotal,3\n")]);
     let error = bench.answer(SUM).unwrap_err().to_string();
     assert!(error.contains("b.csv: the last row") && !error.contains("footer=1"), "{error}");
 }
@@ -117,26 +138,33 @@ fn a_malformed_row_fails_its_statement_unless_that_is_allowed() {
     let told = ["a.csv, line 3", "expected 2 fields, found 3", "b,1,900", "--max-rejects"];
     bench.fails(SUM, &told);
     bench.fails("CREATE TABLE t (k text, v bigint); INSERT INTO t FROM 'a.csv'", &told);
-    bench.options.max_rejects = MaxRejects::Rows(1);
+    bench.max_rejects = MaxRejects::Rows(1);
     bench.fails(SUM, &["2 of 4 rows were rejected, more than 1"]);
     let mut bench = one("k,v\na,80\nb,1,900\nc,4,300\nd,5\n");
-    bench.options.max_rejects = MaxRejects::Percent(50.0);
+    bench.max_rejects = MaxRejects::Percent(50.0);
     bench.expect(SUM, "85", Some("rejected rows"));
-    Bench::with(&[("a.json", "{\"v\":1}\n{\"v\":\n")]).fails("SELECT sum(v) FROM 'a.json'", &["line 2"]);
+    Bench::with(&[("a.json", "{\"v\":1}\n{\"v\":\n")])
+        .fails("SELECT sum(v) FROM 'a.json'", &["line 2"]);
 }
 
 #[test]
 fn a_short_row_of_a_wide_file_is_counted() {
-    let line = |fields: usize, text: fn(usize) -> String| Vec::from_iter((0..fields).map(text)).join(",") + "\n";
-    let text = line(120, |at| format!("c{at}")) + &line(120, |_| "1".into()) + &line(119, |_| "2".into());
-    one(&text).fails("SELECT count(c1) FROM 'a.csv'", &["line 3", "expected 120 fields, found 119"]);
+    let line = |fields: usize, text: fn(usize) -> String| {
+        Vec::from_iter((0..fields).map(text)).join(",") + "\n"
+    };
+    let text =
+        line(120, |at| format!("c{at}")) + &line(120, |_| "1".into()) + &line(119, |_| "2".into());
+    one(&text)
+        .fails("SELECT count(c1) FROM 'a.csv'", &["line 3", "expected 120 fields, found 119"]);
 }
 
 #[test]
 fn the_named_encoding_counts_and_a_second_one_is_named() {
     let bench = Bench::with(&[]);
-    std::fs::write(bench.folder.path().join("a.csv"), b"item,unit,price\ndisk,\xd4\xaa,3\n").unwrap();
-    std::fs::write(bench.folder.path().join("b.csv"), b"k,v\nRen\xc3\xa9e,2\nRen\xe9e,3\n").unwrap();
+    std::fs::write(bench.folder.path().join("a.csv"), b"item,unit,price\ndisk,\xd4\xaa,3\n")
+        .unwrap();
+    std::fs::write(bench.folder.path().join("b.csv"), b"k,v\nRen\xc3\xa9e,2\nRen\xe9e,3\n")
+        .unwrap();
     bench.fails("FROM 'b.csv'", &["line 3", "two encodings"]);
     bench.reading("encoding", "gbk").expect("SELECT unit FROM 'a.csv'", "元", None);
 }

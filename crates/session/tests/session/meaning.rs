@@ -11,9 +11,11 @@ fn integers_are_divided_only_by_choice() {
     bench.fails(&cents("tokens / 1000"), &["(tokens)::numeric / 1000", "div(tokens, 1000)"]);
     bench.expect(&cents("(tokens)::numeric / 1000"), "84", None);
     bench.expect(&cents("div(tokens, 1000)"), "30", None);
-    for (setting, expected) in
-        [("integer_division = 'truncate'", "30"), ("dialect = 'postgres'", "30"), ("dialect = 'cortado'", "84")]
-    {
+    for (setting, expected) in [
+        ("integer_division = 'truncate'", "30"),
+        ("dialect = 'postgres'", "30"),
+        ("dialect = 'cortado'", "84"),
+    ] {
         bench.expect(&format!("SET {setting}; {}", cents("tokens / 1000")), expected, None);
     }
     bench.fails("SET dialect = 'postgres'; RESET dialect; SELECT 7 / 2", &["divides integers"]);
@@ -32,7 +34,10 @@ fn a_quotient_is_rounded_as_in_postgres() {
         ("683 * 0.15 / 1000000", "0.00010245"),
         ("round(19.99 / 30 * 15, 2)", "9.99"),
         ("(SELECT avg(n) FROM (VALUES (1), (1), (2)) AS t (n))", "1.3333333333333333"),
-        ("(SELECT avg(n::numeric) FROM (VALUES ('0'), ('1'), ('1')) AS t (n))", "0.66666666666666666667"),
+        (
+            "(SELECT avg(n::numeric) FROM (VALUES ('0'), ('1'), ('1')) AS t (n))",
+            "0.66666666666666666667",
+        ),
     ] {
         Bench::with(&[]).expect(&format!("SELECT {expression}"), expected, None);
     }
@@ -56,18 +61,27 @@ fn a_cast_refuses_what_postgres_refuses() {
         let old = format!("SET dialect = 'postgres-0.3'; {table}; SELECT count(v::{ty}) FROM t");
         bench.expect(&old, "1", None);
     }
-    bench.expect("SELECT (-32768)::smallint, 2147483647::integer, ' -7 '::text::int, round('2.5')::int", "-32768,2147483647,-7,2", None);
+    bench.expect(
+        "SELECT (-32768)::smallint, 2147483647::integer, ' -7 '::text::int, round('2.5')::int",
+        "-32768,2147483647,-7,2",
+        None,
+    );
     bench.fails("SELECT now() AT TIME ZONE 'CET'", &["Europe/Berlin"]);
 }
 
 #[test]
 fn an_instant_has_its_offset_and_a_local_time_has_none() {
-    let bench = Bench::with(&[("a.csv", "here,there\n2025-11-01 00:30,2025-11-01T00:30:00.5+02:00\n")]);
+    let bench =
+        Bench::with(&[("a.csv", "here,there\n2025-11-01 00:30,2025-11-01T00:30:00.5+02:00\n")]);
     let query = "SELECT here, there, ARRAY[there] AS both FROM 'a.csv'";
-    bench.expect(query, r#"2025-11-01 00:30:00,2025-10-31 22:30:00.500+00,"{""2025-10-31 22:30:00.5+00""}""#, None);
+    bench.expect(
+        query,
+        r#"2025-11-01 00:30:00,2025-10-31 22:30:00.5+00,"{""2025-10-31 22:30:00.5+00""}""#,
+        None,
+    );
     let (rows, mut json) = (bench.rows("SELECT here, there FROM 'a.csv'"), Vec::new());
     JsonRows::of(&rows.report()).unwrap().write_objects(&mut json, "memory".as_ref()).unwrap();
-    let expected = "{\"here\":\"2025-11-01 00:30:00\",\"there\":\"2025-10-31T22:30:00.500Z\"}\n";
+    let expected = "{\"here\":\"2025-11-01 00:30:00\",\"there\":\"2025-10-31T22:30:00.5Z\"}\n";
     assert_eq!(String::from_utf8(json).unwrap(), expected);
 }
 
@@ -91,7 +105,11 @@ fn a_definition_keeps_its_meaning_and_show_create_gives_it_again() {
         };
         for made in [made.clone(), format!("{}; {}", text("VIEW v"), text("TABLE t"))] {
             let read = "INSERT INTO t (k) VALUES (2); SELECT v.x, t.x, current_setting('integer_division') FROM v, t";
-            bench.expect(&format!("{made}; {read}"), &format!("{expected},{expected},refuse"), None);
+            bench.expect(
+                &format!("{made}; {read}"),
+                &format!("{expected},{expected},refuse"),
+                None,
+            );
         }
     }
 }

@@ -112,7 +112,10 @@ impl Binder<'_> {
             let sums = aggregates.iter().filter(|(_, aggregate)| {
                 matches!(
                     aggregate.kind,
-                    AggregateKind::Sum | AggregateKind::Average | AggregateKind::Quotient | AggregateKind::Mean
+                    AggregateKind::Sum
+                        | AggregateKind::Average
+                        | AggregateKind::Quotient
+                        | AggregateKind::Mean
                 )
             });
             let summed =
@@ -137,13 +140,24 @@ impl Binder<'_> {
             matches!(
                 op,
                 Op::Call(
-                    ReadTime | Regex(_) | Like(_) | Substring | Trim(_) | Scalar(_) | Cast { lenient: true, .. },
+                    Concat
+                        | ReadTime
+                        | Regex(_)
+                        | Like(_)
+                        | Substring
+                        | Trim(_)
+                        | Scalar(_)
+                        | Cast { lenient: true, .. },
                     _
                 )
             )
         });
-        self.found.as_texts.extend(parsed.into_iter().filter(|(_, ty)| *ty == Type::Text).map(|(column, _)| column));
-        let spelled = self.read_only_by(|op, ty| ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _)));
+        self.found.as_texts.extend(
+            parsed.into_iter().filter(|(_, ty)| *ty == Type::Text).map(|(column, _)| column),
+        );
+        let spelled = self.read_only_by(|op, ty| {
+            ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _))
+        });
         let spelled = spelled.into_iter().filter(|(_, ty)| matches!(ty, Type::Decimal(_)));
         self.found.retyped.extend(spelled.map(|((pattern, column), _)| Retyped {
             pattern,
@@ -155,9 +169,11 @@ impl Binder<'_> {
 
     /// The columns of files, by pattern and place, that are operands of such operations and have no other use.
     fn read_only_by(&self, is_such: impl Fn(&Op, Type) -> bool) -> BTreeMap<(String, usize), Type> {
-        let (scalars, mut such, mut others) = (&self.plan.scalars, BTreeSet::new(), BTreeSet::new());
+        let (scalars, mut such, mut others) =
+            (&self.plan.scalars, BTreeSet::new(), BTreeSet::new());
         for (id, node) in scalars.program.nodes.iter().enumerate() {
-            let columns = node.op.operands().into_iter().filter_map(|operand| scalars.as_column(operand));
+            let columns =
+                node.op.operands().into_iter().filter_map(|operand| scalars.as_column(operand));
             match &node.op {
                 Op::IsNull(_) => {}
                 op if is_such(op, scalars.ty(id)) => such.extend(columns),
@@ -180,15 +196,22 @@ impl Binder<'_> {
             match relation {
                 Relation::Project { columns, .. } => passed.extend(columns.iter().filter_map(bare)),
                 Relation::Union { columns, inputs } => {
-                    passed.extend(inputs.iter().flat_map(|(_, ids)| columns.iter().copied().zip(ids.iter().copied())));
+                    passed.extend(
+                        inputs
+                            .iter()
+                            .flat_map(|(_, ids)| columns.iter().copied().zip(ids.iter().copied())),
+                    );
                 }
                 Relation::Aggregate { keys, aggregates, .. } => {
-                    let arguments = aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
+                    let arguments =
+                        aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
                     let roots = keys.iter().map(|(_, node)| *node).chain(arguments);
                     others.extend(roots.filter_map(|node| scalars.as_column(node)));
                 }
                 Relation::Top { .. } | Relation::Window { .. } => others.extend(relation.columns()),
-                Relation::Files { table, columns } => scanned.extend(columns.iter().map(|(id, place)| (*id, *table, *place))),
+                Relation::Files { table, columns } => {
+                    scanned.extend(columns.iter().map(|(id, place)| (*id, *table, *place)))
+                }
                 _ => {}
             }
         }
@@ -202,7 +225,9 @@ impl Binder<'_> {
         }
         let origins = |all: &BTreeSet<ColumnId>| {
             let own = scanned.iter().filter(|(id, ..)| all.contains(id));
-            BTreeMap::from_iter(own.map(|(id, table, place)| ((self.plan.files[*table].name.clone(), *place), scalars.column_type(*id))))
+            BTreeMap::from_iter(own.map(|(id, table, place)| {
+                ((self.plan.files[*table].name.clone(), *place), scalars.column_type(*id))
+            }))
         };
         let (mut only, others) = (origins(&such), origins(&others));
         only.retain(|column, _| !others.contains_key(column));
@@ -250,7 +275,8 @@ impl Binder<'_> {
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 (Type::Decimal(_), Type::Int) => {
                     let origins = self.lineage(rows, [from].into()).origins.into_iter();
-                    let columns = origins.map(|(files, column, _)| (self.plan.files[files].name.clone(), column));
+                    let columns = origins
+                        .map(|(files, column, _)| (self.plan.files[files].name.clone(), column));
                     self.found.as_integers.extend(columns);
                     continue;
                 }
@@ -260,7 +286,9 @@ impl Binder<'_> {
             let is_computed = self.is_computed(&lineage, &needed);
             let Lineage { same, mut origins, .. } = lineage;
             if loss == Loss::Characters && !is_computed && same.is_disjoint(&typed) {
-                let columns = origins.iter().map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column));
+                let columns = origins
+                    .iter()
+                    .map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column));
                 self.found.as_texts.extend(columns);
             }
             origins.retain(|(.., guessed)| match loss {

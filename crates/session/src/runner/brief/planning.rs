@@ -66,7 +66,7 @@ impl Run<'_> {
         let (general, values) = shape.unwrap_or_else(|| (work.clone(), given.clone()));
         let mut catalog = Catalog {
             parameters: values,
-            settings: cx.settings.cloned().unwrap_or_else(|| cx.env.variables.settings()),
+            settings: cx.settings(),
             stored: hidden_tables(cx)
                 .map(|(key, table)| (key.clone(), shape_of(key, table)))
                 .collect(),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cortado_engine::Type;
 use cortado_engine::sql::{
-    Check, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query,
-    Settings, Shown, SqlState, StoredColumn, quoted, quoted_key,
+    Check, Generated, IndexKind, NamedQuery, Numbering, OnCommit, Privileges, Query, Settings,
+    Shown, SqlState, StoredColumn, quoted, quoted_key,
 };
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -109,7 +109,9 @@ async fn stream_text(run: &mut Run<'_>, name: &str) -> Result<Option<String>, Er
     let text = statement_of(bare, &schema.text, &schema.columns).ok_or_else(refused)?;
     let text = if is_in_schema { text.replacen(&quoted(bare), &quoted_key(bare), 1) } else { text };
     // Of a stream, only the checks depend on settings.
-    let Some((first, others)) = schema.columns.checks().split_first() else { return Ok(Some(text)) };
+    let Some((first, others)) = schema.columns.checks().split_first() else {
+        return Ok(Some(text));
+    };
     let session = run.cx.env.variables.settings();
     for Check { name, condition, settings, .. } in others {
         if needed(settings, &session, condition) != needed(&first.settings, &session, condition) {
@@ -198,7 +200,8 @@ fn table_text(
     };
     let visible = table.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped());
     let mut items = Vec::from_iter(visible.map(column));
-    let checks = table.checks.iter().filter(|check| !is_apart(&check.settings, format!("ADD {check}")));
+    let checks =
+        table.checks.iter().filter(|check| !is_apart(&check.settings, format!("ADD {check}")));
     let checks = Vec::from_iter(checks.map(Check::to_string));
     let named = table.extras.key_name.as_ref().map(|name| format!("CONSTRAINT {} ", quoted(name)));
     items.extend(
@@ -211,9 +214,7 @@ fn table_text(
             IndexKind::Constraint => {
                 items.push(format!("CONSTRAINT {} UNIQUE ({columns})", quoted(&index.name)))
             }
-            _ => {
-                later += &format!("; {}", index.statement(&name, &table.columns))
-            }
+            _ => later += &format!("; {}", index.statement(&name, &table.columns)),
         }
     }
     items.extend(checks.into_iter().chain(foreign_keys));

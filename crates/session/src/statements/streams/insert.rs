@@ -190,7 +190,7 @@ fn stream_target(insert: &Insert, schema: &StreamSchema) -> StreamTarget {
             .map(target_column)
             .collect(),
     };
-    StreamTarget { columns, by_name: insert.by_name }
+    StreamTarget { columns, by_name: insert.by_name, keeps_misfits: false }
 }
 
 /// Checks that `ON CONFLICT` names no columns, or those by which the stream tells its events apart.

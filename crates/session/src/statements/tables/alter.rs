@@ -1,8 +1,8 @@
 //! `ALTER TABLE`. Only a new key, check or type, and a new column with a default, write the rows again.
 
 use cortado_engine::Type;
-use cortado_engine::sql::{Choice, 
-    Assignment, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange,
+use cortado_engine::sql::{
+    Assignment, Choice, Constraints, Generated, HIDDEN, Query, SqlState, StoredColumn, TableChange,
     next_value_of, quoted, respelled,
 };
 use cortado_protocol::JobId;
@@ -326,7 +326,7 @@ async fn rewrite(run: &mut Run<'_>, table: &mut Table, step: Step) -> Result<(),
 
 /// Lets a new default keep the dialect and the zone of the session.
 pub(super) fn with_settings(cx: StatementContext<'_>, new: Constraints) -> Constraints {
-    let settings = new.default.as_ref().map(|_| cx.env.variables.settings()).unwrap_or_default();
+    let settings = new.default.as_ref().map(|_| cx.settings()).unwrap_or_default();
     Constraints { settings, ..new }
 }
 

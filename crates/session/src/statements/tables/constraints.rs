@@ -1,7 +1,7 @@
 //! Adds, renames and drops indexes and foreign keys. The caller writes the table.
 
-use cortado_engine::sql::{Choice, 
-    Constraints, IndexKind, NewForeignKey, NewIndex, SqlState, StoredColumn, key_of,
+use cortado_engine::sql::{
+    Choice, Constraints, IndexKind, NewForeignKey, NewIndex, SqlState, StoredColumn, key_of,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
@@ -111,8 +111,7 @@ fn choose_name(
 
 /// Gives a new primary key another name if that of a renamed table has its usual one.
 pub(super) async fn name_key(run: &mut Run<'_>, table: &mut Table) -> Result<(), Error> {
-    let Some(usual) = table.key_name().filter(|_| run.cx.env.variables.settings().has(Choice::Revised))
-    else {
+    let Some(usual) = table.key_name().filter(|_| run.cx.settings().has(Choice::Revised)) else {
         return Ok(());
     };
     let taken = taken_names(run, table).await?;

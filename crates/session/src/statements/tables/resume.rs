@@ -7,10 +7,11 @@
 
 use cortado_engine::Plan;
 use cortado_engine::blocks::Written;
-use cortado_engine::sql::{StoredColumn, Write};
+use cortado_engine::sql::{Settings, StoredColumn, Write};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, Keys, ObjectKind};
 use cortado_sdk::Error;
+use serde::Deserialize;
 
 use super::insert::{add_rows, create_with};
 use crate::context::Rest;
@@ -20,12 +21,12 @@ use crate::runner::Intake;
 use crate::runner::writes::{forgotten, warn_of_values};
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
-use crate::{Answer, Run};
+use crate::{Answer, Run, StatementContext};
 
 /// Commits the statement of a job that is done, and whose client was stopped.
 pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Error> {
     let (plan, done) = run.txn.remote()?.result_of(job).await?;
-    crate::rejects::check(&done.receipt, run.cx.env.options.max_rejects)?;
+    crate::rejects::check(&done.receipt, run.cx.env.max_rejects)?;
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);
     loop {
@@ -44,6 +45,10 @@ pub(crate) fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
         ))
     })
 }
+
+/// What is left to do, the tables that the statement has read, and what its text means.
+#[derive(Deserialize)]
+struct Left(Rest, Vec<JobId>, #[serde(default)] Settings);
 
 /// `None` if the rows do not fit the tables any more.
 async fn finish_statement(
@@ -66,8 +71,8 @@ async fn finish_statement(
             )));
         }
     }
-    let (rest, reads): (Rest, Vec<JobId>) =
-        loaded(write.rest.as_deref().unwrap_or_default().as_bytes())?;
+    let Left(rest, reads, settings) = loaded(write.rest.as_deref().unwrap_or_default().as_bytes())?;
+    let run = &mut run.with(StatementContext { settings: Some(&settings), ..run.cx });
     let transaction = run.txn.catalog().await?;
     for id in reads {
         if transaction.object(id).is_none_or(|object| object.changed > job.version()) {
