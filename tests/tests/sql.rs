@@ -11,7 +11,8 @@ tests::share_cluster!(
     1,
     [
         the_coffee_script_gives_the_reports_of_the_plan,
-        a_load_begins_again_if_its_table_is_replaced_or_rewritten
+        a_load_begins_again_if_its_table_is_replaced_or_rewritten,
+        a_load_that_rejects_too_many_rows_stores_none
     ]
 );
 
@@ -26,6 +27,22 @@ fn sales() -> TempDir {
 
 fn sql(data: &TempDir, statements: &str) -> Cortado {
     Cortado::new(&["sql", statements, "--data", &path_text(data.path())])
+}
+
+fn a_load_that_rejects_too_many_rows_stores_none(cluster: Cluster) {
+    let data = tempfile::tempdir().unwrap();
+    fs::write(data.path().join("a.csv"), "k,n\na,1\nb\nc\nd,3\n").unwrap();
+    let run = |statement: &str, options: &[&str]| {
+        cluster.cortado(&["sql", statement, "--data", &path_text(data.path())]).args(options).run()
+    };
+    let (insert, create) = ("INSERT INTO few FROM 'a.csv'", "CREATE TABLE few AS FROM 'a.csv'");
+    run(create, &["--max-rejects", "1"]).exits(1, &["2 of 4 rows were rejected"]);
+    run("CREATE TABLE few (k text, n bigint)", &[]).ok();
+    run(insert, &[]).exits(1, &["line 3"]);
+    run(insert, &["--max-rejects", "1"]).exits(1, &["2 of 4 rows were rejected"]);
+    run("FROM 'a.csv'", &["--max-rejects", "1", "--detach"]).exits(2, &["without --detach"]);
+    run(insert, &["--max-rejects", "2"]).ok();
+    assert_eq!(run("SELECT sum(n) FROM few", &[]).ok().stdout, "sum\n4\n");
 }
 
 #[test]

@@ -36,6 +36,12 @@ impl MaxRejects {
         !self.allows(1, u64::MAX)
     }
 
+    /// Whether some rows may be rejected, but not all. Only a client that sees the job end can hold it to that.
+    #[must_use]
+    pub fn needs_count(self) -> bool {
+        !self.is_zero() && !self.allows(u64::MAX, u64::MAX)
+    }
+
     /// A sentence, if the tables of a job have rejected too many rows.
     #[must_use]
     pub fn exceeded(self, receipt: &Receipt) -> Option<String> {

@@ -89,12 +89,8 @@ fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
         assert_eq!(all("other"), posted, "{door}");
         meter.csv("DROP STREAM other");
     };
-    // An export writes instants in UTC without an offset, and a file's local times are in the column's zone.
-    let exported = "SELECT id, time AT TIME ZONE 'Europe/Berlin' AS time, code, note, tokens, cost, price, seen, day, paid FROM usage";
-    let plain = format!("COPY usage TO '{}'", path_text(&meter.cluster.path("utc.csv")));
-    meter.sql(&plain).run().exits(0, &["select time AT TIME ZONE 'Europe/Berlin'"]);
     for file in ["out.csv", "out.ndjson", "out.parquet"] {
-        meter.csv(&format!("COPY ({exported}) TO '{}'", path_text(&meter.cluster.path(file))));
+        meter.csv(&format!("COPY usage TO '{}'", path_text(&meter.cluster.path(file))));
     }
     for file in ["rows.csv", "rows.ndjson", "out.csv", "out.ndjson", "out.parquet"] {
         check(&format!("INSERT of {file}"), &|| {
@@ -107,6 +103,10 @@ fn rows_are_the_same_at_all_doors_and_back_from_all_exports(cluster: Cluster) {
             });
         }
     }
+    create(&meter, "padded");
+    meter.write("padded.csv", "id,time\np, 2025-01-31 10:00:00\n");
+    let load = "INSERT INTO padded BY NAME FROM 'padded.csv'; SELECT time FROM padded";
+    assert_eq!(meter.csv(load), ["2025-01-31 09:00:00+00"]);
     let copy = |options: &str, rows: &str| {
         assert_eq!(
             connect(&meter, 0).copy(&format!("COPY other FROM STDIN {options}"), rows).error,
@@ -148,6 +148,8 @@ fn a_published_table_keeps_what_fits_no_column(cluster: Cluster) {
         .args(&["--read", "format=csv", "--max-rejects", "1"])
         .run()
         .ok();
+    meter.write("d.csv", "id;time;n\nd;2025-03-02;1.250\ne;2025-03-02;2,5\nf;2025-03-02;n/a\n");
+    publish(&meter, "usage", "d.csv").run().exits(2, &["column 'n' has [\"n/a\"] among numbers"]);
     meter.write("c.csv", "k,v\na,1\n");
     publish(&meter, "usage", "c.csv").run().exits(2, &["none of the stream's columns"]);
 

@@ -479,8 +479,10 @@ impl Chooser<'_> {
         let others = column.values().filter(is_value).map(<[u8]>::trim_ascii);
         others.clone().next()?;
         let numbers = Numbers::of(others.clone(), self.reader, notation);
-        let is_for_words =
-            numbers.as_ref().is_none_or(|numbers| numbers.in_doubt(self.spellings).is_none());
+        let is_for_words = match &numbers {
+            Some(numbers) => numbers.mean_what_a_cast_reads(self.spellings),
+            None => times::find(others.clone()).iter().all(|spelling| spelling.format.is_none()),
+        };
         let what = match numbers {
             Some(numbers) if numbers.are_codes() || column.is_quoted => return None,
             Some(numbers) if words.is_empty() => return two_notations(&numbers),
@@ -537,12 +539,15 @@ impl Chooser<'_> {
             })
             .into(),
             Wanted::Time(ty, format) => {
+                let is_instant = column.declared == Some(Type::Timestamp)
+                    || format
+                        .as_ref()
+                        .is_some_and(|own| own.starts_with("unix") || own.contains("%z"))
+                    || column.values().any(times::has_offset);
                 let format = match format {
                     Some(format) => Some(format.as_str().into()),
                     None => self.of_times(column)?.and_then(|choice| choice.format),
                 };
-                let is_instant = column.declared == Some(Type::Timestamp)
-                    || column.values().any(times::has_offset);
                 let ty =
                     if *ty == Type::LocalTimestamp && is_instant { Type::Timestamp } else { *ty };
                 Choice { format, ..ty.into() }

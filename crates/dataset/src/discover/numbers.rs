@@ -7,7 +7,7 @@ use cortado_engine::{ColumnSchema, Type, unit};
 
 use super::witnesses::{MOST_SHAPES, is_address, is_round, shape, survives_float};
 use crate::Error;
-use crate::sniff::numbers::Spelling;
+use crate::sniff::numbers::{PLAIN, Spelling};
 
 /// Most digits of a decimal.
 const DECIMAL_DIGITS: usize = 38;
@@ -155,6 +155,13 @@ impl<'c> Numbers<'c> {
             fitting.windows(2).any(|pair| self.read(number, pair[0]) != self.read(number, pair[1]))
         };
         self.examples.iter().find(differs).map(Vec::as_slice)
+    }
+
+    /// Whether the values have no unit, and mean in each of these spellings what they mean in SQL.
+    pub(super) fn mean_what_a_cast_reads(&self, spellings: &[Spelling]) -> bool {
+        self.units.is_empty()
+            && !self.fitting(&[PLAIN]).is_empty()
+            && self.in_doubt(&[spellings, &[PLAIN]].concat()).is_none()
     }
 
     /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, addresses, or `555 123 456` all along.

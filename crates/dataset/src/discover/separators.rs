@@ -7,10 +7,9 @@ use cortado_protocol::Rules;
 use super::columns::{Column, Contents, Reading};
 use super::numbers::Numbers;
 use crate::error::Untyped;
-use crate::sniff::numbers::{self, SPELLINGS, Spelling};
+use crate::sniff::numbers::{self, PLAIN, SPELLINGS, Spelling};
 use crate::sniff::sample::Findings;
 
-const PLAIN: Spelling = SPELLINGS[0];
 const ADVICE: &str = "say --read decimal_separator=. or --read decimal_separator=,";
 
 /// The separators of a table's columns.
@@ -31,7 +30,7 @@ pub(super) fn spellings(table: &TableSchema) -> Vec<Spelling> {
             .flat_map(|between| [(b'.', Some(between)), (b',', Some(between))])
             .chain(SPELLINGS)
             .collect(),
-        Format::Ndjson | Format::Parquet => vec![SPELLINGS[0]],
+        Format::Ndjson | Format::Parquet => vec![PLAIN],
     }
 }
 

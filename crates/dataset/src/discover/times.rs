@@ -132,8 +132,12 @@ pub(super) fn shown(
 
 /// Whether a time says in which zone it is.
 pub(super) fn has_offset(value: &[u8]) -> bool {
-    let clock = value.iter().position(|byte| *byte == b':').map_or(&[][..], |at| &value[at..]);
-    clock.iter().any(|byte| b"+-Zz".contains(byte)) || clock.ends_with(b"UTC")
+    let begins_clock = |pair: &[u8]| matches!(pair, [b'0'..=b'9', b':' | b'T']);
+    let clock = value.windows(2).position(begins_clock).map_or(&[][..], |at| &value[at..]);
+    let clock = clock.trim_ascii_end();
+    clock.iter().any(|byte| b"+-Zz".contains(byte))
+        || clock.ends_with(b"UTC")
+        || clock.ends_with(b"GMT")
 }
 
 /// Whether a value is a date or a timestamp in any spelling.

@@ -9,9 +9,12 @@ use crate::Error;
 /// A decimal separator, and what stands between thousands.
 pub(crate) type Spelling = (u8, Option<char>);
 
+/// How SQL and JSON write numbers.
+pub(crate) const PLAIN: Spelling = (b'.', None);
+
 /// The spellings that are looked for, the most usual first.
 pub(crate) const SPELLINGS: [Spelling; 9] = [
-    (b'.', None),
+    PLAIN,
     (b',', None),
     (b'.', Some(',')),
     (b',', Some('.')),

@@ -24,9 +24,10 @@ fn wildcards_skip_markers_and_say_so() {
     case.gives("a,1.00", 0, "");
     let case = Case { pattern: "t/*", ..case };
     case.fails("files in folders (t/x) are read with files = \"t/**\"");
-    let case = Case { rules: Rules::V1, pattern: "t/_???*", ..case };
-    case.gives("a,1.00|a,1.00|a,1.00", 0, "");
-    Case { pattern: "t/_[S]*", rules: Rules::NEWEST, ..case }.fails("no file in");
+    let markers =
+        Case::of(&["t/_2024.csv", "t/_SUCCESS", "t/_committed_17"].map(|name| (name, ROW)));
+    Case { rules: Rules::V1, pattern: "t/*", ..markers }.gives("a,1.00|a,1.00|a,1.00", 0, "");
+    Case { pattern: "t/_[S]*", ..case }.fails("no file in");
     Case::of(&[("_SUCCESS", "")]).fails("but what is no data: _SUCCESS");
 }
 

@@ -54,7 +54,7 @@ fn spoils(
         let is_read = read().any(|column| column.name == *name);
         files.columns.iter().position(|(own, _)| own == name).filter(|_| is_read)
     };
-    let found = &compiled.found;
+    let (found, is_for_words) = (&compiled.found, matches!(doubt.about, Doubted::Words(_)));
     match &doubt.about {
         Doubted::Rows => own().next().is_some(),
         Doubted::Header => {
@@ -65,6 +65,7 @@ fn spoils(
         Doubted::Column(name) | Doubted::Words(name) => place(name).is_some_and(|at| {
             guessed.columns.get(at) == files.columns.get(at)
                 && !found.as_texts.contains(&(pattern.clone(), at))
+                && !(is_for_words && found.as_tried.contains(&(pattern.clone(), at)))
         }),
         Doubted::Integers(name) => {
             place(name).is_some_and(|at| found.as_integers.contains(&(pattern.clone(), at)))

@@ -24,7 +24,9 @@ pub(super) fn description(files: &FileTable, times: &FileTimes) -> Option<Value>
         return None;
     }
     let mut keys = toml::Table::from_iter([("type".to_owned(), format!("{}?", target.ty).into())]);
-    keys.extend(guessed.get("null").map(|words| ("null".to_owned(), words.clone())));
+    for key in ["null", "trim"] {
+        keys.extend(guessed.get(key).map(|value| (key.to_owned(), value.clone())));
+    }
     keys.extend(target.zone.clone().map(|zone| ("zone".to_owned(), zone.into())));
     keys.extend(formats(own, guessed.get("format")).map(|all| ("format".to_owned(), all)));
     Some(keys.into())

@@ -30,8 +30,18 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
         };
     }
     let (mut planned, mut named) = outcome?;
-    let retyped = std::mem::take(&mut planned.0.found.retyped).into_iter();
+    let mut spelled = std::mem::take(&mut planned.0.found.as_spelled);
+    spelled.retain(|(pattern, column)| is_plain(&catalog.files[pattern], *column));
+    let mut retyped = std::mem::take(&mut planned.0.found.retyped);
+    retyped.retain(|own| !spelled.contains(&(own.pattern.clone(), own.column)));
+    retyped.extend(spelled.into_iter().map(|(pattern, column)| Retyped {
+        pattern,
+        column,
+        loss: Loss::Characters,
+        is_used: false,
+    }));
     let (mut kept, free): (Vec<_>, Vec<_>) = retyped
+        .into_iter()
         .filter(|column| can_retype(&catalog.files[&column.pattern], column))
         .partition(|column| column.is_used);
     let (times, mut settled) = (std::mem::take(&mut planned.0.found.times), Cow::Borrowed(catalog));
@@ -89,6 +99,13 @@ fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -
         "'{pattern}': the query needs the guessed type of the column '{name}', so the column that it goes into {effect}; say --types \
          '{name}={ty}', and cast where the query calculates"
     )
+}
+
+/// Whether the characters of a column of decimals are their text, but for zeros. A cast then keeps them: `7.10` is not `7.1`.
+fn is_plain(files: &FileTable, column: usize) -> bool {
+    files.columns[column].1.as_table().is_none_or(|keys| keys.keys().all(|key| key == "type"))
+        && !files.options.contains_key("thousands_separator")
+        && files.options.get("decimal_separator").is_none_or(|point| point.as_str() == Some("."))
 }
 
 /// Parquet has no characters, and a cast reads only the times of ISO 8601.

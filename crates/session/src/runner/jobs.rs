@@ -47,5 +47,9 @@ pub(crate) async fn detach_job(
     job: &Job,
     purpose: Purpose,
 ) -> Result<Answer, Error> {
+    if run.cx.env.max_rejects.needs_count() {
+        let message = "nobody counts the rejected rows of a detached job; run it without --detach, or with --max-rejects 0 or 100%";
+        return Err(Error::bad_input(message.to_owned()));
+    }
     Ok(Answer::Detached(run.txn.remote()?.start(job, purpose, run.cx.listener).await?.job))
 }

@@ -80,7 +80,7 @@ fn converting_a_literal_instant_gives_a_warning_in_the_first_dialect() {
 
 #[test]
 fn rows_are_typed_chunks() {
-    let rows = Bench::with(&[]).rows("SELECT 1.50, date '1970-01-03', '', NULL, 1 / 8.0 * 16");
+    let rows = Bench::with(&[]).rows("SELECT 1.50, date '1970-01-03', '', NULL, 1 / 3.0 * 0 + 2");
     let (chunk, mut two) = (rows.chunks().unwrap().next().unwrap().unwrap(), Vec::new());
     Numeric::of_decimal(2, 0).encode(&mut two);
     let cells = Vec::from_iter(chunk.vectors.iter().map(|vector| vector.cell(0)));

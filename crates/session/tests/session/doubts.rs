@@ -21,6 +21,9 @@ fn ordinary_values_are_read_right() {
         ("2025-01-31 |2025-02-01", "min(v) + 1", "2025-02-01"),
         ("1.375|2.625", "sum(v)", "4.000"),
         ("7.1|7.10", "count(DISTINCT v::text)", "2"),
+        ("4.5|\\N|5.25", "count(v::text), max(v::text)", "2,5.25"),
+        ("\"1.234,50\"|\"10,25\"", "sum(try_cast(v::text AS numeric))::decimal(9, 2)", "1244.75"),
+        ("9|10|n/a", "sum(try_cast(v AS bigint))", "19"),
         (" a|b ", "string_agg(v, '+')", " a+b "),
     ] {
         let lines = String::from_iter(values.split('|').map(|value| format!("k,{value}\n")));
@@ -122,6 +125,37 @@ fn a_footer_is_not_advised_if_a_file_has_none() {
         Bench::with(&[("a.csv", "k,v\na,10\nb,20\n"), ("b.csv", "k,v\na,1\nb,2\nTotal,3\n")]);
     let error = bench.answer(SUM).unwrap_err().to_string();
     assert!(error.contains("b.csv: the last row") && !error.contains("footer=1"), "{error}");
+}
+
+#[test]
+fn a_lenient_cast_does_not_get_past_a_spelling() {
+    for (values, ty) in [
+        ("\"1,250\"|500", "numeric"),
+        ("4.000|12.000", "numeric"),
+        ("1.250|\"2,5\"|n/a", "numeric"),
+        ("04/01/2025|05/01/2025", "date"),
+        ("13/01/2025|n/a", "date"),
+    ] {
+        let lines = String::from_iter(values.split('|').map(|value| format!("k,{value}\n")));
+        let query = format!("SELECT max(try_cast(v AS {ty})) FROM 'a.csv'");
+        one(&format!("key,v\n{lines}")).fails(&query, &["column 'v'"]);
+    }
+}
+
+#[test]
+fn a_time_that_names_its_instant_does_not_depend_on_the_zone() {
+    for (value, ty) in [
+        ("1738317600", Some("timestamp(unix)")),
+        ("20250131T100000Z", Some("timestamp(%Y%m%dT%H%M%S%z)")),
+        ("20250131T100000Z", Some("timestamp(%Y%m%dT%H%M%SZ)")),
+        ("2025-01-31 10:00:00 GMT", None),
+    ] {
+        let bench = one(&format!("key,v\nk,{value}\n"));
+        let load = "SET timezone = 'America/New_York'; CREATE TABLE t (v timestamptz);
+            INSERT INTO t SELECT v FROM 'a.csv'; FROM t";
+        let bench = ty.into_iter().fold(bench, |bench, ty| bench.typing("v", ty));
+        bench.expect(load, "2025-01-31 10:00:00+00", None);
+    }
 }
 
 #[test]

@@ -162,7 +162,7 @@ fn each_column_of_a_table_gets_what_the_file_means() {
     let bench = Bench::with(&[("a.csv", "p;q;t\n1.234;1,5;2025-04-01T00:30:00+02:00\n")]);
     for (table, list, rows, warning) in [
         ("(s text, x decimal(9, 2))", "p, p", "1234,1234.00", Some("other characters")),
-        ("(s text)", "q::text", "\"1,5\"", None),
+        ("(s text)", "q::text", "1.5", Some("other characters")),
         (
             "(d date, l timestamp, i timestamptz)",
             "t, t, t",

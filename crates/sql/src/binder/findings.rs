@@ -25,6 +25,10 @@ pub struct Findings {
     pub times: Vec<FileTimes>,
     /// By pattern and place, the columns of files of which the queries take only the characters.
     pub as_texts: BTreeSet<(String, usize)>,
+    /// These, and those of which they also try casts.
+    pub as_tried: BTreeSet<(String, usize)>,
+    /// The columns of decimals that they only cast to texts.
+    pub as_spelled: BTreeSet<(String, usize)>,
     /// Those that go into columns of integers as they are.
     pub as_integers: BTreeSet<(String, usize)>,
     /// The patterns with several currencies whose amounts a query adds up.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_expr::{AggregateKind, Declared, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation, StoredColumn};
-use cortado_types::Type;
+use cortado_types::{Choice, Type};
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
@@ -129,42 +129,36 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes the columns of files that the queries only take apart as texts, or only cast to texts. The latter then keep the
-    /// characters of the files: `7.10` is not `7.1`.
+    /// Notes the columns of files that the queries only take apart as texts, or only cast to texts.
     pub(super) fn note_texts(&mut self) {
         use Function::{Cast, Concat, Like, ReadTime, Regex, Scalar, Substring, Trim};
         if self.catalog.remarks.is_empty() {
             return;
         }
-        let parsed = self.read_only_by(|op, _| {
+        let parses = |op: &Op| {
             matches!(
                 op,
                 Op::Call(
-                    Concat
-                        | ReadTime
-                        | Regex(_)
-                        | Like(_)
-                        | Substring
-                        | Trim(_)
-                        | Scalar(_)
-                        | Cast { lenient: true, .. },
+                    Concat | ReadTime | Regex(_) | Like(_) | Substring | Trim(_) | Scalar(_),
                     _
                 )
             )
+        };
+        let of_type = |columns: BTreeMap<(String, usize), Type>, is_such: fn(Type) -> bool| {
+            columns.into_iter().filter(move |(_, ty)| is_such(*ty)).map(|(column, _)| column)
+        };
+        let parsed = self.read_only_by(|op, _| parses(op));
+        self.found.as_texts.extend(of_type(parsed, |ty| ty == Type::Text));
+        let tried = self.read_only_by(|op, _| {
+            parses(op) || matches!(op, Op::Call(Cast { lenient: true, .. }, _))
         });
-        self.found.as_texts.extend(
-            parsed.into_iter().filter(|(_, ty)| *ty == Type::Text).map(|(column, _)| column),
-        );
-        let spelled = self.read_only_by(|op, ty| {
-            ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _))
-        });
-        let spelled = spelled.into_iter().filter(|(_, ty)| matches!(ty, Type::Decimal(_)));
-        self.found.retyped.extend(spelled.map(|((pattern, column), _)| Retyped {
-            pattern,
-            column,
-            loss: Loss::Characters,
-            is_used: false,
-        }));
+        self.found.as_tried.extend(of_type(tried, |ty| ty == Type::Text));
+        if self.has(Choice::ExactResults) {
+            let spelled = self.read_only_by(|op, ty| {
+                ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _))
+            });
+            self.found.as_spelled.extend(of_type(spelled, |ty| matches!(ty, Type::Decimal(_))));
+        }
     }
 
     /// The columns of files, by pattern and place, that are operands of such operations and have no other use.

@@ -332,6 +332,7 @@ async fn try_load(
         || table.temporary.is_some()
         || run.txn.principal().caller.may_with(Right::Change, &table.owner).is_err()
         || run.cx.env.input.is_some()
+        || run.cx.env.max_rejects.needs_count()
         || !table.checks.is_empty()
         || table.extras.are_binding()
         || table.columns.iter().any(is_checked)
