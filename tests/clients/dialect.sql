@@ -1,5 +1,5 @@
 SELECT 7 / 2, -7 / 2, 7 / 2.0 = 3.5, n / 2, 1e1 / 4 = 2.5, floor(7) / 2 = 3.5, extract(year FROM d) / 8 > 253 FROM t ORDER BY n;
-SELECT count(*), avg(n), sum(n) / 3 AS Mean, max(n)::text, CASE WHEN true THEN 1 END, '2025-01-01'::date, (SELECT 1 AS a) FROM t;
+SELECT count(*), trim_scale(avg(n)), sum(n) / 3 AS Mean, max(n)::text, CASE WHEN true THEN 1 END, '2025-01-01'::date, (SELECT 1 AS a) FROM t;
 SELECT n, rank() OVER (ORDER BY n DESC) FROM public.t ORDER BY public.t.n DESC;
 SELECT 'a%' LIKE 'a\%', 'ab' LIKE 'a\%', 'a\b' LIKE 'a\%' ESCAPE '', pg_catalog.upper(trim(' a '));
 SELECT substr('abcdef', -n::int, 5), substr('abcdef', -2), substr('abcdef', n::int, 2) FROM t ORDER BY n;

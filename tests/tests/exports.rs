@@ -73,7 +73,7 @@ fn an_insert_says_what_it_changes_of_a_file() {
     };
     assert!(insert("decimal(9, 2)", "n").contains("which rounds them"));
     assert_eq!(insert("decimal(9, 2)", "n::decimal(9, 2)") + &insert("decimal(9, 3)", "n"), "");
-    assert!(insert("text", "md5(n::text)").contains("--types 'n=text'"));
+    assert_eq!(insert("text", "md5(n::text)"), "", "the cast keeps the characters");
 }
 
 #[test]

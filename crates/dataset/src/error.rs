@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cortado_engine::sql::Doubted;
+
 /// Why a dataset can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -70,13 +72,13 @@ pub(crate) struct Untyped {
     pub(crate) example: Vec<u8>,
     /// A clause whose subject is the column.
     pub(crate) why: String,
-    /// Whether a few words are the only cause, and the other values have one reading.
-    pub(crate) is_for_words: bool,
+    /// What depends on it, given the name of the column.
+    pub(crate) about: fn(String) -> Doubted,
 }
 
 impl Untyped {
     pub(crate) fn new(example: &[u8], why: impl Into<String>) -> Self {
-        Self { example: example.to_vec(), why: why.into(), is_for_words: false }
+        Self { example: example.to_vec(), why: why.into(), about: Doubted::Column }
     }
 }
 

@@ -274,6 +274,16 @@ impl Chooser<'_> {
     fn guess(&mut self, column: &Column, numbers: Option<Spelled<'_>>) -> Choice {
         let guessed = match (column.declared, numbers) {
             (Some(ty), _) => Ok(ty.into()),
+            (None, Some(Ok((numbers, point))))
+                if column.has_text_cells
+                    && numbers.differ_in_scale(point)
+                    && column
+                        .values()
+                        .any(|value| value.contains(&point) && value.ends_with(b"0")) =>
+            {
+                let why = "has cells of text that may be numbers, or codes such as 1.1 and 1.10";
+                Err(self.may_be_numbers(&column.name, numbers, &[], why))
+            }
             (None, Some(numbers)) => self.of_numbers(&column.name, numbers).map(Choice::from),
             (None, None) => self.of_others(column),
         };
@@ -307,8 +317,8 @@ impl Chooser<'_> {
 
     fn doubt(&mut self, column: &Column, why: &Untyped) {
         self.notes.push(format!("'{}' is in doubt", column.name));
-        let about = if why.is_for_words { Doubted::Words } else { Doubted::Column };
-        self.doubts.push(Doubt::new(about(column.name.clone()), column.sentence(why, self.files)));
+        let about = (why.about)(column.name.clone());
+        self.doubts.push(Doubt::new(about, column.sentence(why, self.files)));
     }
 
     /// Fails with the reason why the numbers stay text.
@@ -443,15 +453,27 @@ impl Chooser<'_> {
         let example =
             column.values().zip(&numbers).find(|(_, number)| lookalikes::has_fraction(number))?.0;
         Numbers::of(numbers.into_iter(), self.reader, (None, self.spellings))?;
-        let advice = match Numbers::of(column.values(), self.reader, (None, self.spellings)) {
-            Some(_) => format!("--types '{name}=decimal' reads them as numbers"),
-            None => "convert them with functions of texts".to_owned(),
-        };
-        let shown = String::from_utf8_lossy(example);
-        Some(Untyped::new(
-            example,
-            format!("has amounts such as {shown} that are not taken for numbers; {advice}"),
-        ))
+        let (shown, whole) = (
+            String::from_utf8_lossy(example),
+            Numbers::of(column.values(), self.reader, (None, self.spellings)),
+        );
+        let why = format!("has amounts such as {shown} that are not taken for numbers");
+        Some(match whole {
+            Some(numbers) => self.may_be_numbers(name, &numbers, example, &why),
+            None => Untyped::new(example, format!("{why}; convert them with functions of texts")),
+        })
+    }
+
+    /// The reason for texts that can be read as numbers.
+    fn may_be_numbers(&self, name: &str, all: &Numbers<'_>, example: &[u8], why: &str) -> Untyped {
+        let is_plain = all.mean_what_a_cast_reads(self.spellings);
+        Untyped {
+            about: if is_plain { Doubted::Strings } else { Doubted::Column },
+            ..Untyped::new(
+                example,
+                format!("{why}; --types '{name}=decimal' reads them as numbers"),
+            )
+        }
     }
 
     /// The reason, if only a few words or other notations keep a column from having numbers or times.
@@ -505,7 +527,7 @@ impl Chooser<'_> {
             }
         };
         Some(Untyped {
-            is_for_words,
+            about: if is_for_words { Doubted::Words } else { Doubted::Column },
             ..null_advice(&Vec::from_iter(words.iter().map(|word| &**word)), what)
         })
     }

@@ -217,6 +217,13 @@ impl<'c> Numbers<'c> {
         matches!(Vec::from_iter(BTreeSet::from_iter(scales))[..], [scale] if scale > 0)
     }
 
+    /// Whether the values have no unit, and fractions of several lengths.
+    pub(super) fn differ_in_scale(&self, point: u8) -> bool {
+        let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
+        let scales = BTreeSet::from_iter(scales.filter(|scale| *scale > 0));
+        self.units.is_empty() && scales.len() > 1
+    }
+
     /// The most fractional digits of a value.
     pub(super) fn scale(&self, point: u8) -> u8 {
         let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);

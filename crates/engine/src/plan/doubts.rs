@@ -1,5 +1,7 @@
 //! Fails a new statement whose result depends on something that its files leave open.
 
+use std::collections::BTreeSet;
+
 use cortado_formats::schema::{Doubt, Doubted};
 use cortado_sql::{Catalog, SqlError, Unprepared, Work};
 use cortado_types::SqlState;
@@ -24,11 +26,10 @@ pub(super) fn check(work: &Work, catalog: &Catalog, outcome: Outcome) -> Outcome
     match found {
         None => outcome,
         // More rows may decide it, and they tell the line.
-        Some((pattern, Doubt { about: Doubted::Column(_) | Doubted::Words(_), .. }))
-            if catalog.sampled.contains(pattern) =>
-        {
-            Err(Unprepared::NeedsAllRows(pattern.clone()))
-        }
+        Some((
+            pattern,
+            Doubt { about: Doubted::Column(_) | Doubted::Words(_) | Doubted::Strings(_), .. },
+        )) if catalog.sampled.contains(pattern) => Err(Unprepared::NeedsAllRows(pattern.clone())),
         Some((_, doubt)) => Err(SqlError {
             code: SqlState::INVALID_TEXT,
             ..SqlError::new(doubt.message.clone(), None)
@@ -54,19 +55,25 @@ fn spoils(
         let is_read = read().any(|column| column.name == *name);
         files.columns.iter().position(|(own, _)| own == name).filter(|_| is_read)
     };
-    let (found, is_for_words) = (&compiled.found, matches!(doubt.about, Doubted::Words(_)));
+    let found = &compiled.found;
+    // The column that it goes into may have said how it is read.
+    let is_open = |name: &String, decided: &BTreeSet<(String, usize)>| {
+        place(name).is_some_and(|at| {
+            let is_in = |columns: &BTreeSet<_>| columns.contains(&(pattern.clone(), at));
+            guessed.columns.get(at) == files.columns.get(at)
+                && !is_in(&found.as_texts)
+                && !is_in(decided)
+        })
+    };
     match &doubt.about {
         Doubted::Rows => own().next().is_some(),
         Doubted::Header => {
             own().next().is_some() && (found.has_wildcard || read().next().is_none())
         }
         Doubted::Wildcard => own().next().is_some() && found.has_wildcard,
-        // The column that it goes into may have said how it is read.
-        Doubted::Column(name) | Doubted::Words(name) => place(name).is_some_and(|at| {
-            guessed.columns.get(at) == files.columns.get(at)
-                && !found.as_texts.contains(&(pattern.clone(), at))
-                && !(is_for_words && found.as_tried.contains(&(pattern.clone(), at)))
-        }),
+        Doubted::Column(name) => is_open(name, &found.as_texts),
+        Doubted::Words(name) => is_open(name, &found.as_tried),
+        Doubted::Strings(name) => is_open(name, &found.as_cast),
         Doubted::Integers(name) => {
             place(name).is_some_and(|at| found.as_integers.contains(&(pattern.clone(), at)))
         }
@@ -79,7 +86,7 @@ fn explains(doubt: &Doubt, work: &Work, code: SqlState) -> bool {
     let is_missing = code == SqlState::UNDEFINED_COLUMN;
     match &doubt.about {
         Doubted::Rows | Doubted::Header | Doubted::Wildcard => is_missing,
-        Doubted::Column(name) | Doubted::Words(name) => {
+        Doubted::Column(name) | Doubted::Words(name) | Doubted::Strings(name) => {
             let name = name.to_lowercase();
             let is_word = |c: char| c.is_alphanumeric() || c == '_';
             let names = |text: String| {

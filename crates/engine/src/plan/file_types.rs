@@ -103,7 +103,10 @@ fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -
 
 /// Whether the characters of a column of decimals are their text, but for zeros. A cast then keeps them: `7.10` is not `7.1`.
 fn is_plain(files: &FileTable, column: usize) -> bool {
-    files.columns[column].1.as_table().is_none_or(|keys| keys.keys().all(|key| key == "type"))
+    let changes_nothing = |(key, value): (&String, &toml::Value)| {
+        key == "type" || key == "guessed" || value.as_array().is_some_and(Vec::is_empty)
+    };
+    files.columns[column].1.as_table().is_none_or(|keys| keys.iter().all(changes_nothing))
         && !files.options.contains_key("thousands_separator")
         && files.options.get("decimal_separator").is_none_or(|point| point.as_str() == Some("."))
 }

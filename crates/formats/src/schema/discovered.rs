@@ -60,6 +60,8 @@ pub enum Doubted {
     Column(String),
     /// The same for a column that only a few words keep from its type. A publisher makes dead letters of these.
     Words(String),
+    /// The same for strings that look like numbers. A cast, or a column of numbers that gets them, says that they are.
+    Strings(String),
     /// A statement that stores this column as integers.
     Integers(String),
     /// A statement that reads the first of these columns without the second, which some files have in its place.

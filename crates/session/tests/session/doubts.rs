@@ -128,6 +128,16 @@ fn a_footer_is_not_advised_if_a_file_has_none() {
 }
 
 #[test]
+fn a_cast_or_a_declared_column_says_that_strings_are_numbers() {
+    let bench = Bench::with(&[("a.json", "{\"v\":\"10.5\"}\n{\"v\":\"9.25\"}\n")]);
+    bench.fails("SELECT max(v) FROM 'a.json'", &["column 'v'", "--types 'v=decimal'"]);
+    bench.expect("SELECT max(v::decimal(9, 2)) FROM 'a.json'", "10.50", None);
+    let load =
+        "CREATE TABLE t (v decimal(9, 3)); INSERT INTO t FROM 'a.json'; SELECT max(v) FROM t";
+    bench.expect(load, "10.500", None);
+}
+
+#[test]
 fn a_lenient_cast_does_not_get_past_a_spelling() {
     for (values, ty) in [
         ("\"1,250\"|500", "numeric"),

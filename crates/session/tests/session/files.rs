@@ -130,7 +130,9 @@ fn small_files_that_may_be_meant_otherwise_are_refused() {
 fn the_types_of_workbooks_and_of_parquet_count() {
     let (bench, data) =
         (Bench::with(&[]), concat!(env!("CARGO_MANIFEST_DIR"), "/../dataset/tests/data"));
-    bench.expect(&format!("SELECT section::text FROM '{data}/sections.xlsx'"), "1.1 1.10", None);
+    let sections = format!("SELECT section FROM '{data}/sections.xlsx'");
+    bench.fails(&sections, &["codes such as 1.1 and 1.10"]);
+    Bench::with(&[]).typing("section", "text").expect(&sections, "1.1 1.10", None);
     let cells = |list| format!("SELECT {list} FROM '{data}/cells.xlsx'");
     bench.expect(&cells("*"), "true,2024-01-13,1.10,true", None);
     bench.expect(&cells("upper(day), upper(part)"), "2024/01/13,1.10", None);

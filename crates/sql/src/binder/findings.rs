@@ -27,6 +27,8 @@ pub struct Findings {
     pub as_texts: BTreeSet<(String, usize)>,
     /// These, and those of which they also try casts.
     pub as_tried: BTreeSet<(String, usize)>,
+    /// These, and those that they cast in any way, or put into columns of numbers as they are.
+    pub as_cast: BTreeSet<(String, usize)>,
     /// The columns of decimals that they only cast to texts.
     pub as_spelled: BTreeSet<(String, usize)>,
     /// Those that go into columns of integers as they are.

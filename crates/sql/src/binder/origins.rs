@@ -153,6 +153,8 @@ impl Binder<'_> {
             parses(op) || matches!(op, Op::Call(Cast { lenient: true, .. }, _))
         });
         self.found.as_tried.extend(of_type(tried, |ty| ty == Type::Text));
+        let cast = self.read_only_by(|op, _| parses(op) || matches!(op, Op::Call(Cast { .. }, _)));
+        self.found.as_cast.extend(of_type(cast, |ty| ty == Type::Text));
         if self.has(Choice::ExactResults) {
             let spelled = self.read_only_by(|op, ty| {
                 ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _))
@@ -268,23 +270,25 @@ impl Binder<'_> {
                 (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Loss::Offsets,
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 (Type::Decimal(_), Type::Int) => {
-                    let origins = self.lineage(rows, [from].into()).origins.into_iter();
-                    let columns = origins
-                        .map(|(files, column, _)| (self.plan.files[files].name.clone(), column));
+                    let columns = self.places(&self.lineage(rows, [from].into()));
                     self.found.as_integers.extend(columns);
+                    continue;
+                }
+                (Type::Text, to) if to.is_number() => {
+                    let lineage = self.lineage(rows, [from].into());
+                    if !self.is_computed(&lineage, &needed) {
+                        self.found.as_cast.extend(self.places(&lineage));
+                    }
                     continue;
                 }
                 _ => continue,
             };
             let lineage = self.trace(&rows.relation, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
-            let Lineage { same, mut origins, .. } = lineage;
-            if loss == Loss::Characters && !is_computed && same.is_disjoint(&typed) {
-                let columns = origins
-                    .iter()
-                    .map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column));
-                self.found.as_texts.extend(columns);
+            if loss == Loss::Characters && !is_computed && lineage.same.is_disjoint(&typed) {
+                self.found.as_texts.extend(self.places(&lineage));
             }
+            let Lineage { same, mut origins, .. } = lineage;
             origins.retain(|(.., guessed)| match loss {
                 Loss::Offsets => *guessed == Type::Timestamp,
                 _ => !matches!(guessed, Type::Text | Type::Uuid),
@@ -301,6 +305,12 @@ impl Binder<'_> {
                 is_used,
             }));
         }
+    }
+
+    /// The columns of files at its beginning, by pattern and place.
+    fn places(&self, lineage: &Lineage) -> Vec<(String, usize)> {
+        let origins = lineage.origins.iter();
+        origins.map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column)).collect()
     }
 
     fn lineage(&self, rows: &Rows, same: BTreeSet<ColumnId>) -> Lineage {
