@@ -94,9 +94,13 @@ fn an_import_is_all_or_nothing_and_a_copy_is_faithful(cluster: Cluster) {
         ["10001,20005,eu"]
     );
 
-    meter.write("versions.csv", "id,time\n6.1,2024-11-05 10:00:00\n");
+    meter.write("versions.csv", "id,time\n6.1,2024-11-05 10:00:00\n6.10,2024-11-05 10:00:00\n");
     let joined = "INSERT INTO copy (source, id, time, tokens) SELECT 'v', 'x-' || id, time, 0 FROM 'versions.csv'";
-    meter.sql(joined).run().exits(0, &["--types 'id=text'"]);
+    meter.csv(joined);
+    assert_eq!(
+        meter.csv("SELECT id FROM copy WHERE source = 'v' ORDER BY id"),
+        ["x-6.1", "x-6.10"]
+    );
 }
 
 #[test]
