@@ -134,13 +134,16 @@ impl Stream {
 
     /// The time by which windows are retired now, if any are due.
     fn due_retirement(&mut self, facts: &Facts, log: &StreamLog) -> Option<i64> {
+        // Followers begin again at any checkpoint, so they gain nothing by holding one that is written anyway.
+        let waits_for_followers = self.baseline_readers.hold(facts.now, self.state.gone_before())
+            && !self.wants_checkpoint(log);
         // A retirement would make the compaction void, so both share a checkpoint.
         if log.stopping
             || lacks_catalog(facts, log)
             || self.would_hold_rows_up(facts)
             || self.state.manifest().is_some_and(Manifest::is_filling)
             || self.state.compacting().is_some_and(|compacting| !compacting.is_complete)
-            || self.baseline_readers.hold(facts.now, self.state.gone_before())
+            || waits_for_followers
         {
             return None;
         }

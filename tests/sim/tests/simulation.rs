@@ -192,6 +192,11 @@ fn a_create_goes_on_if_only_an_absent_member_has_the_listed_stream() {
 }
 
 #[test]
+fn a_slow_follower_does_not_hold_retirement_through_checkpoints_of_compactions() {
+    run(7_114_826, Scenario::of_seed(7_114_826));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }
