@@ -446,7 +446,7 @@ fn views_are_charted_with_their_largest_keys_and_a_search() {
     choose("customer", "");
     shows("#usage-matrix-title", "2025-03-01 10:00: 11 sales");
     choose("value", "greatest mean");
-    shows("#usage-matrix td", "9.00000000");
+    shows("#usage-matrix td", "9.00");
 
     choose("source", "totals");
     shows("#usage-table tbody tr > *, #usage-matrix td", "false|45.50|true|-20.25");

@@ -13,9 +13,12 @@ function field(value, isText) {
   return safe === '' || /[",\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
 }
 
+/** A value of JSON as CSV has it. They differ in how they write an instant. */
+const inCsv = (value, column) => (value !== null && column.type === 'timestamp' ? value.replace(/T(.+)Z$/, ' $1+00') : value);
+
 function saveRows({ columns, rows }, name) {
   const texts = columns.map((column) => !isNumber(column));
-  const lines = [columns.map((column) => field(column.name, true)), ...rows.map((row) => row.map((value, at) => field(value, texts[at])))];
+  const lines = [columns.map((column) => field(column.name, true)), ...rows.map((row) => row.map((value, at) => field(inCsv(value, columns[at]), texts[at])))];
   save(new Blob(lines.map((line) => `${line.join(',')}\n`), { type: 'text/csv' }), name);
 }
 
