@@ -427,6 +427,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         (work(Work::Views), to_postcard(&crate::views::request())),
         empty(PeerMessage::DiskStatus(DiskStatus {
             marks: vec![DiskMark { boot: 2, count: 3 }],
+            refilled_in: 1,
             vouches: true,
             zone: member_map().zones().into_values().next(),
             pg_addr: Some(([10, 1, 2, 3], 5432).into()),

@@ -197,6 +197,11 @@ fn a_slow_follower_does_not_hold_retirement_through_checkpoints_of_compactions()
 }
 
 #[test]
+fn members_that_have_missed_a_refill_do_not_cost_the_catalog_its_majority() {
+    run(7_117_199, Scenario::of_seed(7_117_199));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }

@@ -5,6 +5,9 @@
 //! put back from a copy lacks the count that the peers have heard last. Counts belong to a boot, so such a folder
 //! can't catch up by further writes.
 //!
+//! A peer that was out during a refill, or has itself gone back to before it, still remembers the lost disk. So a node
+//! also announces the boot of its last refill: what a peer has heard of earlier boots proves no further loss.
+//!
 //! A few *witnesses* hear each count at once. The other peers hear it ahead of their next message, at the latest a ping, so
 //! the counts cost a node the same in a cluster of any size.
 
@@ -30,6 +33,8 @@ pub(crate) struct DiskStatuses {
     own: Vec<DiskMark>,
     /// The own marks that are on disk.
     saved: Vec<DiskMark>,
+    /// See [`DiskStatus::refilled_in`].
+    refilled_in: u64,
     /// The last mark of each peer.
     heard: BTreeMap<NodeId, DiskMark>,
     /// The peers that were sent the present disk status, each with the losses of its link at that time.
@@ -47,12 +52,18 @@ pub(crate) struct DiskStatuses {
 impl DiskStatuses {
     /// Reads the file of an earlier process.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        let (own, heard): (Vec<_>, _) = frame::from_postcard(bytes)?;
-        Ok(Self { saved: own.clone(), own, heard, ..Self::default() })
+        let ((own, heard), refilled_in): ((Vec<_>, _), _) = frame::with_optional_tail(bytes)?;
+        Ok(Self { saved: own.clone(), own, refilled_in, heard, ..Self::default() })
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        frame::to_postcard(&(&self.own, &self.heard))
+        frame::to_postcard_with_tail(&(&self.own, &self.heard), &self.refilled_in)
+    }
+
+    /// This process has made good a loss of its own.
+    pub(crate) fn is_refilled(&mut self, boot: u64) {
+        self.refilled_in = boot;
+        self.wrote();
     }
 
     /// This node has stored something that a copy of its folder would lack.
@@ -127,6 +138,7 @@ impl DiskStatuses {
         let lacks_map = facts.map.epoch > 0 && self.told_map.insert(peer, losses) != Some(losses);
         Some(DiskStatus {
             marks: self.saved.clone(),
+            refilled_in: self.refilled_in,
             vouches: facts.vouches(facts.config.node),
             zone: facts.config.zone.clone(),
             pg_addr: facts.config.pg_addr,
@@ -135,6 +147,11 @@ impl DiskStatuses {
             losses: facts.peers.losses.count(),
             is_full: facts.peers.full.contains(&facts.config.node),
         })
+    }
+
+    /// Whether this node has last heard a peer before the boot of its refill.
+    pub(crate) fn has_missed_refill(&self, peer: NodeId, refilled_in: u64) -> bool {
+        self.heard.get(&peer).is_some_and(|mark| mark.boot < refilled_in)
     }
 
     /// A peer sends its marks. Returns whether its disk has gone backwards.

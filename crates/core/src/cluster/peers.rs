@@ -39,9 +39,9 @@ struct PeersFile {
 /// The identities of the peers, and the links that are up.
 #[derive(Default)]
 pub(crate) struct Peers {
-    /// The generation of each peer's current run, once the peer has sent a hello.
-    boots: BTreeMap<NodeId, u64>,
-    /// The last log of each peer that this node or its earlier processes know.
+    /// The generation and the log of each peer's current run, once the peer has sent a hello.
+    runs: BTreeMap<NodeId, (u64, LogId)>,
+    /// The log of each peer, as this node or its earlier processes know it. [`Self::adopt_log`] replaces it.
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
     /// The zone of each peer that has sent its disk status to this process.
@@ -126,18 +126,28 @@ impl Peers {
 
     /// Stores a peer's identity; returns how it differs from the last one.
     pub(crate) fn identify(&mut self, hello: &Hello) -> IdentityChange {
-        let boot = self.boots.insert(hello.node, hello.boot);
-        let log = self.logs.insert(hello.node, hello.log);
-        self.is_changed |= log != Some(hello.log);
-        match boot {
-            _ if log.is_some_and(|log| log != hello.log) => {
-                self.has_lost_data(hello.node);
-                IdentityChange::OtherLog
-            }
+        self.is_changed |= !self.logs.contains_key(&hello.node);
+        let known = *self.logs.entry(hello.node).or_insert(hello.log);
+        let before = self.runs.insert(hello.node, (hello.boot, hello.log));
+        match before {
+            _ if before.map_or(known, |(_, log)| log) != hello.log => IdentityChange::OtherLog,
             None => IdentityChange::New,
-            Some(boot) if boot == hello.boot => IdentityChange::Same,
+            Some((boot, _)) if boot == hello.boot => IdentityChange::Same,
             Some(_) => IdentityChange::Restarted,
         }
+    }
+
+    /// Whether a peer runs on another log than this node knows of it.
+    pub(crate) fn has_other_log(&self, peer: NodeId) -> bool {
+        self.log_of(peer).is_some_and(|log| self.logs.get(&peer) != Some(&log))
+    }
+
+    /// Remembers the log of a peer's current run. Returns whether the peer had another one.
+    pub(crate) fn adopt_log(&mut self, peer: NodeId) -> bool {
+        let is_other = self.has_other_log(peer);
+        self.logs.extend(self.log_of(peer).map(|log| (peer, log)));
+        self.is_changed |= is_other;
+        is_other
     }
 
     /// A member, perhaps this node, has lost its log or a part of it.
@@ -153,7 +163,8 @@ impl Peers {
     /// A process of a peer is being refilled. Returns whether the peer knows of every loss that this node has seen;
     /// from then on the peer remembers it.
     pub(crate) fn begins_refill(&mut self, peer: NodeId, boot: u64, has_lost: bool) -> bool {
-        if has_lost && self.boots.get(&peer) == Some(&boot) && self.lost.remove(&peer) {
+        let is_current = self.runs.get(&peer).is_some_and(|(current, _)| *current == boot);
+        if has_lost && is_current && self.lost.remove(&peer) {
             self.reported.insert(peer);
             self.is_changed = true;
         }
@@ -168,7 +179,7 @@ impl Peers {
 
     /// The id of a peer's log, once the peer has sent a hello.
     pub(crate) fn log_of(&self, peer: NodeId) -> Option<LogId> {
-        self.logs.get(&peer).copied().filter(|_| self.boots.contains_key(&peer))
+        self.runs.get(&peer).map(|(_, log)| *log)
     }
 
     /// What a peer has said about its zone; `None` before its first disk status.
@@ -225,11 +236,13 @@ mod tests {
         assert!(!next.take_changed());
         let mut last = Peers::decode(&next.encode()).unwrap();
         assert_eq!(last.identify(&hello(2, 7)), IdentityChange::OtherLog);
-        assert!(last.take_changed());
+        let peer = hello(2, 7).node;
+        assert!(last.adopt_log(peer) && !last.adopt_log(peer) && last.take_changed());
+        last.has_lost_data(peer);
         let mut last = Peers::decode(&last.encode()).unwrap();
         assert_eq!(last.lost().len(), 1);
         last.identify(&hello(2, 7));
-        assert!(last.begins_refill(hello(2, 7).node, 2, true));
+        assert!(last.begins_refill(peer, 2, true));
         assert!(last.take_changed() && last.lost().is_empty());
     }
 }

@@ -171,7 +171,8 @@ impl Facts {
     /// Whether a member's answers count for a quorum. If a recovering member lacks something, that proves nothing.
     pub fn vouches(&self, node: NodeId) -> bool {
         let is_unproved = node == self.config.node && self.peers.is_unproved();
-        !(is_unproved || self.peers.lost().contains(&node) || self.peers.reported.contains(&node))
+        let has_lost = self.peers.lost().contains(&node) || self.peers.has_other_log(node);
+        !(is_unproved || has_lost || self.peers.reported.contains(&node))
     }
 
     /// The members that answer, and are recovering.

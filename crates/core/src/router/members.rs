@@ -167,8 +167,8 @@ impl Core {
         }
     }
 
-    /// A peer has sent its identity. If the peer lost its log, its acknowledgements are dropped first.
-    /// Then the requests and entries that it lost are sent again.
+    /// A peer has sent its identity. If the peer has another log, its acknowledgements are dropped first, and its
+    /// disk status tells whether it needs a refill. Then the requests and entries that it lost are sent again.
     fn on_identity(&mut self, hello: &Hello) {
         let change = self.facts.peers.identify(hello);
         if matches!(change, IdentityChange::New | IdentityChange::Same) {
@@ -179,7 +179,7 @@ impl Core {
         self.coordination.after_restart(hello.node);
         self.tell_streams(Event::Restarted(hello.node));
         if change == IdentityChange::OtherLog {
-            return self.on_loss_of(hello.node);
+            return self.void_copies_of(hello.node);
         }
         self.replicator.resend_to(&self.facts, &mut self.out, hello.node);
         self.handoff.offer_again(&self.facts, hello.node);

@@ -119,7 +119,7 @@ impl Core {
     }
 
     /// A peer has another log than before, or an older state of it.
-    pub(super) fn on_loss_of(&mut self, peer: NodeId) {
+    fn on_loss_of(&mut self, peer: NodeId) {
         tracing::warn!(%peer, "returned with another log, or an older one: its copies count no more");
         self.facts.peers.has_lost_data(peer);
         self.count_loss_of(peer);
@@ -154,10 +154,7 @@ impl Core {
 
     /// A peer says how far its disk has come, whether it is recovering, and which map it obeys.
     pub(super) fn on_disk_status(&mut self, peer: NodeId, disk_status: &DiskStatus) {
-        let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
-        if self.disk_statuses.hear(peer, &disk_status.marks) && !trusts {
-            self.on_loss_of(peer);
-        }
+        self.check_disk_of(peer, disk_status);
         if !disk_status.vouches {
             self.on_recovery(peer);
         } else if self.facts.peers.reported.contains(&peer) {
@@ -179,6 +176,21 @@ impl Core {
         });
     }
 
+    /// Compares a peer's disk with what this node remembers of it. A loss that is already made good is not told again:
+    /// the peer would give up its vote in the catalog, and it would count as one of too many losses.
+    fn check_disk_of(&mut self, peer: NodeId, disk_status: &DiskStatus) {
+        let is_made_good = self.disk_statuses.has_missed_refill(peer, disk_status.refilled_in);
+        let trusts = self.facts.config.planted == Some(PlantedBug::TrustOldCopy);
+        let went_backwards = self.disk_statuses.hear(peer, &disk_status.marks) && !trusts;
+        let has_changed = self.facts.peers.adopt_log(peer) || went_backwards;
+        if has_changed && is_made_good {
+            self.count_again();
+            self.void_copies_of(peer);
+        } else if has_changed {
+            self.on_loss_of(peer);
+        }
+    }
+
     /// A peer says that it is recovering: it is offered its copies.
     pub(super) fn on_recovery(&mut self, peer: NodeId) {
         if self.facts.peers.reported.insert(peer) {
@@ -192,6 +204,9 @@ impl Core {
         self.count_again();
         self.refill.stop();
         let (me, members) = (self.facts.config.node, Vec::from_iter(self.facts.roster.all()));
+        if self.facts.peers.lost().contains(&me) {
+            self.disk_statuses.is_refilled(self.facts.config.boot);
+        }
         self.facts.peers.is_refilled(me);
         self.change_losses(|losses| losses.remove(|node| node == me || !members.contains(&node)));
         self.prove_map_anew();

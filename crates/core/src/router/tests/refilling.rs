@@ -2,7 +2,7 @@
 
 use cortado_protocol::expiry::{Forgotten, Reason};
 use cortado_protocol::peer::{Fact, RosterNews};
-use cortado_protocol::refill::{DiskStatus, RefillRequest, RefillStep};
+use cortado_protocol::refill::{DiskMark, DiskStatus, RefillRequest, RefillStep};
 
 use super::*;
 
@@ -133,6 +133,25 @@ fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
     assert!(bench.was_sent("b", &PeerMessage::Refilled { round: 5 }) && !bench.vouches("b"));
     bench.hear_next("b", disk_status(true));
     assert!(bench.vouches("b"));
+}
+
+/// Seed 7117199: a member that had been out sent a refilled peer into a second refill, which cost the catalog its majority.
+#[test]
+fn a_member_that_has_missed_a_refill_reports_only_later_losses() {
+    for (refilled_in, is_reported) in [(0, true), (5, true), (6, false)] {
+        let mut bench = Bench::new(1).settled();
+        let status = |boot, refilled_in| {
+            let marks = vec![DiskMark { boot, count: 0 }];
+            let status = DiskStatus { marks, refilled_in, vouches: true, ..DiskStatus::default() };
+            PeerMessage::DiskStatus(status)
+        };
+        bench.hear_next("b", status(5, 0));
+        bench.input(Input::Inbound(conn_of("b"), hello("b", 2)));
+        bench.hear_next("b", status(7, refilled_in));
+        bench.idle(2);
+        assert_eq!(bench.was_sent("b", &PeerMessage::LogLost), is_reported, "{refilled_in}");
+        assert_eq!(bench.vouches("b"), !is_reported, "{refilled_in}");
+    }
 }
 
 #[test]
