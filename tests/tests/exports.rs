@@ -245,7 +245,7 @@ fn lines_about_an_account_are_no_header() {
         ("Description,,Amount\nStart,,1.00\nCredits,,2.00\nDebits,,3.00\nEnd,,0.00\n\n", "skip=6"),
     ] {
         let (text, query) = (format!("{above}{table}"), "SELECT sum(debit) FROM 'f'");
-        refuses(&text, query, &format!("--read {option} leaves them out"));
+        refuses(&text, query, &format!("--read {option} reads from there"));
         assert_eq!(rows_of(sql(&[("f", &text)], query, &["--read", option])), quiet("70.00"));
     }
     assert_eq!(
@@ -280,11 +280,7 @@ fn a_row_of_words_is_no_header() {
         assert_eq!(read(text, "SELECT count(*) FROM 'f'").0, rows, "{text}");
     }
     let two_tables = format!("name,n\n{amounts}\nkind,count,sum,most\nall,5,15,5\nodd,3,9,5\n");
-    refuses(
-        &two_tables,
-        "SELECT count(*) FROM 'f'",
-        "f, line 8: this line looks like a header, too",
-    );
+    refuses(&two_tables, "SELECT count(*) FROM 'f'", "f, line 8: this line looks like a header");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use cortado_backup::error_of;
-use cortado_dataset::{Discovered, Survey};
+use cortado_dataset::{Depth, Discovered};
 use cortado_engine::FilePattern;
 use cortado_engine::sql::Prepared;
 use cortado_protocol::Rules;
@@ -36,9 +36,9 @@ impl Finder for FilesAndObjects {
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
-        survey: Survey,
+        depth: Depth,
     ) -> Reply<'_, Discovered> {
-        OwnFiles.discover(root, pattern, options, types, survey)
+        OwnFiles.discover(root, pattern, options, types, depth)
     }
 
     fn pipe(&self, data: &Path, pattern: &str) -> Option<PathBuf> {

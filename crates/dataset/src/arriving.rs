@@ -37,7 +37,7 @@ impl Charset {
     /// # Errors
     /// If the first bytes can't be read.
     pub fn decode(self, bytes: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {
-        text::decode(bytes, self.0).map(|(text, _)| text)
+        text::decode(bytes, self.0).map(|(text, ..)| text)
     }
 }
 

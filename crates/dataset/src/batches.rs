@@ -339,7 +339,7 @@ mod tests {
         let (root, text) = (tempfile::tempdir().unwrap(), "id\n\u{feff}x\n");
         for (conversion, expected) in [(Conversion::V1, "\u{feff}x\n"), (Conversion::V2, "x\n")] {
             let mut reader = reader(&[("a.csv", text.to_owned())], root.path(), 1000);
-            reader.schema.files.conversion = conversion;
+            (reader.schema.files.rules, reader.schema.files.conversion) = (Rules::V3, conversion);
             assert_eq!(reader.next_batch().unwrap().unwrap().payload, expected);
             assert!(reader.next_batch().unwrap().is_none());
         }

@@ -12,7 +12,6 @@ mod first_line;
 mod given;
 mod guess;
 mod lookalikes;
-mod numbers;
 mod objects;
 mod records;
 mod separators;
@@ -23,8 +22,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cortado_engine::sql::{Doubt, Doubted, FileRemarks, FileTable};
-use cortado_engine::{Conversion, Format, Renamed, TableSchema};
-use cortado_protocol::Rules;
+use cortado_engine::{Format, Renamed, TableSchema};
 use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
 
@@ -39,9 +37,6 @@ use crate::scan::Scanned;
 use crate::sniff::Look;
 use crate::sniff::sample::Findings;
 use crate::source::Source;
-
-/// The conversion for which files are described. A job must read them with it.
-pub const CONVERSION: Conversion = Conversion::V3;
 
 /// What the files of a pattern are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -63,33 +58,6 @@ pub struct Discovered {
     pub renamed: Renamed,
 }
 
-/// How files are looked at.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Survey {
-    /// How much of them is read.
-    pub depth: Depth,
-    /// Those of the job that is going to read them.
-    pub rules: Rules,
-}
-
-impl Survey {
-    /// Like [`discover`].
-    ///
-    /// # Errors
-    /// Like [`discover`].
-    pub fn discover(
-        self,
-        root: &Path,
-        pattern: &str,
-        options: &toml::Table,
-        types: &[(String, String)],
-    ) -> Result<Discovered, Error> {
-        let pattern = pattern.trim_start_matches("./").to_owned();
-        let said = FileTable { pattern, options: options.clone(), ..FileTable::default() };
-        complete(root, said, types, self).map_err(Error::without_plan)
-    }
-}
-
 /// Looks at the files that a pattern names below `root`. `options` are keys of a plan's table, such as `delimiter`.
 /// `types` are names of columns with their types; names that the files lack are ignored.
 ///
@@ -100,25 +68,27 @@ pub fn discover(
     pattern: &str,
     options: &toml::Table,
     types: &[(String, String)],
+    depth: Depth,
 ) -> Result<Discovered, Error> {
-    Survey::default().discover(root, pattern, options, types)
+    let pattern = pattern.trim_start_matches("./").to_owned();
+    let said = FileTable { pattern, options: options.clone(), ..FileTable::default() };
+    complete(root, said, types, depth).map_err(Error::without_plan)
 }
 
 fn complete(
     root: &Path,
     mut described: FileTable,
     types: &[(String, String)],
-    survey: Survey,
+    depth: Depth,
 ) -> Result<Discovered, Error> {
     let given = Given::parse(types)?;
     let mut table = described.schema(&[]).map_err(Error::BadInput)?;
-    (table.files.rules, table.files.conversion) = (survey.rules, CONVERSION);
     let (look, mut found) = Look::at(root, &mut table)?;
     let names = &look.listing.files;
     let mut contents = match table.files.format.unwrap_or_default() {
-        Format::Csv => records::read(root, &mut table, &look, survey.depth, &mut found)?,
-        Format::Ndjson => objects::read(root, &table, names, survey.depth, &mut found)?,
-        Format::Parquet => of_parquet(root, names, survey.depth, &mut found)?,
+        Format::Csv => records::read(root, &mut table, &look, depth, &mut found)?,
+        Format::Ndjson => objects::read(root, &table, names, depth, &mut found)?,
+        Format::Parquet => of_parquet(root, names, depth, &mut found)?,
     };
     contents.columns.add_folders(names);
     if contents.columns.all().is_empty() {
@@ -135,10 +105,10 @@ fn complete(
             FileRemarks { codes, currencies, structs: contents.structs, doubts: Vec::new() }
         }
         Err(error) if contents.is_whole => return Err(error),
-        _ => return complete(root, described, types, Survey { depth: Depth::AllRows, ..survey }),
+        _ => return complete(root, described, types, Depth::AllRows),
     };
     described.rows = contents.rows;
-    if !contents.is_whole && survey.rules >= Rules::V3 {
+    if !contents.is_whole {
         found.keys.push((FileTable::SAMPLED, true.into()));
     }
     // What was found includes what was said about the same key.
@@ -152,7 +122,7 @@ fn complete(
     }
     let all = Vec::from_iter(0..described.columns.len());
     let mut table = described.schema(&all).map_err(Error::BadInput)?;
-    (table.files.conversion, table.files.renamed) = (CONVERSION, contents.renamed.clone());
+    table.files.renamed = contents.renamed.clone();
     let format = look.conclude(&table, &bound(&table, contents.headers), &mut found);
     found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
@@ -183,10 +153,13 @@ fn of_parquet(
     for name in names {
         let schema = Source::parquet_schema(root, name)?;
         let header: Vec<_> = schema.columns.iter().map(|(name, ..)| name.clone()).collect();
-        for (at, (_, shape, ty)) in contents.columns.place(&header).into_iter().zip(schema.columns)
+        for (at, (own, shape, ty)) in
+            contents.columns.place(&header).into_iter().zip(schema.columns)
         {
             let column = contents.columns.at(at);
             column.declare(ty);
+            let units = schema.durations.iter().filter(|(name, _)| *name == own);
+            column.units_of_time.extend(units.map(|(_, unit)| unit.clone()));
             // A column of the type null fits any other.
             column.shapes.extend((ty.is_some() || shape != Shape::Plain).then_some(shape));
             column.may_have_nan = depth == Depth::AfterMisfit;

@@ -8,6 +8,7 @@ use cortado_protocol::Rules;
 use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::Error;
+use crate::text::line_feeds;
 
 /// Whether a byte that is not UTF-8 is an error of its file. Rules 0 reject only its row, as does a plan that says
 /// `encoding = "utf-8"`.
@@ -35,7 +36,7 @@ pub(super) fn problem(part: &[u8], offset: u64, line: u64) -> Option<String> {
     if error.error_len().is_none() && part.len() > RECORD_BYTES {
         return None;
     }
-    let line = line + memchr::memchr_iter(b'\n', &part[..at]).count() as u64;
+    let line = line + line_feeds(&part[..at]);
     let advice = match part[..at].is_ascii() {
         true => {
             "Name the encoding, as in --read encoding=windows-1252 (Western Europe, also called latin1), utf-16le or shift_jis"

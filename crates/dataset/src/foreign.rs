@@ -12,12 +12,12 @@ const CONVERT: &str = "convert it to CSV, NDJSON or Parquet";
 /// What to do with a workbook of another kind.
 pub(super) const SAVE: &str = "save it as .xlsx or CSV";
 
-/// Checks the first bytes of a file, after it was unpacked.
+/// Checks the first bytes of a file, after it was unpacked, or those of its text.
 ///
 /// # Errors
 /// What the file is, and what to do.
 pub(super) fn check(head: &[u8]) -> io::Result<()> {
-    let text = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(head).trim_ascii_start();
+    let text = head.trim_ascii_start();
     let begins = |start: &str| {
         text.get(..start.len()).is_some_and(|own| own.eq_ignore_ascii_case(start.as_bytes()))
     };

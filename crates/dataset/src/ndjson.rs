@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 
 use cortado_engine::columns::{Columns as Batch, Kind};
-use cortado_engine::{Filler, TableSchema};
+use cortado_engine::{FileOptions, Filler, Format, TableSchema};
 use serde::de::IgnoredAny;
 
 use self::columns::Columns;
@@ -203,40 +203,20 @@ pub(super) fn behind_comments(text: &[u8]) -> &[u8] {
     &text[comments.map(<[u8]>::len).sum()..]
 }
 
-/// What a text seems to be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Guess {
-    /// NDJSON.
-    Lines,
-    /// A JSON document over several lines, or a list.
-    Document,
-    /// No JSON.
-    Other,
+/// Whether a text is JSON: by the options, or else because it begins like an object or an array of them.
+pub(super) fn is_json(text: &[u8], options: &FileOptions) -> bool {
+    // A fence of Markdown is no header of CSV.
+    let fence = text.starts_with(b"```").then(|| memchr::memchr(b'\n', text)).flatten();
+    let text = behind_comments(&text[fence.unwrap_or(0)..]);
+    let start = Vec::from_iter(text.iter().filter(|byte| !byte.is_ascii_whitespace()).take(3));
+    let begins = matches!(start[..], [b'{', b'"' | b'}', ..] | [b'[', b'{', ..] | [b'[', b']']);
+    options.format.map_or(begins && !options.says_csv(), |format| format == Format::Ndjson)
 }
 
-/// What a text that starts with these bytes seems to be.
-pub(super) fn guess(text: &[u8]) -> Guess {
-    let start = text.trim_ascii_start();
-    if let Some(list) = start.strip_prefix(b"[") {
-        let first = list.trim_ascii_start().first();
-        return if first == Some(&b'{') { Guess::Document } else { Guess::Other };
-    }
-    if !start.starts_with(b"{") {
-        return Guess::Other;
-    }
-    let end = memchr::memchr(b'\n', start);
-    let line = &start[..end.unwrap_or(start.len())];
-    match columns::check_object(line) {
-        Ok(()) => Guess::Lines,
-        // The first line may be longer than the text.
-        Err(error) if error.is_eof() && end.is_none() => Guess::Lines,
-        Err(error) if error.is_eof() => Guess::Document,
-        // An object with a mistake, such as `NaN`: its row is rejected, and not the file.
-        Err(_) if start.starts_with(b"{\"") && line.trim_ascii_end().ends_with(b"}") => {
-            Guess::Lines
-        }
-        Err(_) => Guess::Other,
-    }
+/// Whether the first object of a text has one line to itself.
+pub(super) fn begins_with_line(text: &[u8]) -> bool {
+    let first = behind_comments(text).split(|byte| *byte == b'\n').next();
+    first.is_some_and(|line| cortado_json::splitter::is_object(line.trim_ascii()))
 }
 
 #[cfg(test)]

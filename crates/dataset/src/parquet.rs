@@ -2,6 +2,7 @@
 //! group. In memory are at most two pages of each of these columns (one is their dictionary), and some
 //! rows of their values.
 
+mod durations;
 mod fields;
 mod nested;
 mod pages;
@@ -61,6 +62,8 @@ pub(super) struct Schema {
     pub(super) columns: Vec<(String, Shape, Option<Type>)>,
     /// The structs, whose fields are among these columns.
     pub(super) structs: Vec<String>,
+    /// The columns of integers that are durations, with their units.
+    pub(super) durations: Vec<(String, String)>,
     /// Why the others can't be read.
     pub(super) left_out: Vec<String>,
     pub(super) rows: u64,
@@ -106,7 +109,8 @@ impl Schema {
                 (_, Err(problem)) => left_out.push(format!("in '{name}', {problem}")),
             }
         }
-        Ok(Self { columns, structs, left_out, rows })
+        let durations = durations::of(metadata.file_metadata()).unwrap_or_default();
+        Ok(Self { columns, structs, durations, left_out, rows })
     }
 }
 

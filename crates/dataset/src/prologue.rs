@@ -9,6 +9,7 @@ use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::error::Unreadable;
 use crate::names;
+use crate::text::line_feeds;
 
 /// Number of records that show whether the rows of a file end like its header.
 const FIRST_RECORDS: usize = 15;
@@ -64,8 +65,7 @@ pub(super) fn read(
     } else {
         (of_plan(name, table, fields.len())?, skipped)
     };
-    let lines = memchr::memchr_iter(b'\n', &buffer[..bytes]).count() as u64;
-    Ok(Some(Prologue { fields, bytes, lines }))
+    Ok(Some(Prologue { fields, bytes, lines: line_feeds(&buffer[..bytes]) }))
 }
 
 impl Prologue {

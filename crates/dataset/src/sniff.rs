@@ -6,11 +6,9 @@ mod columns;
 mod delimiter;
 mod dialect;
 mod format;
-pub(crate) mod numbers;
-mod preamble;
 pub(crate) mod quotes;
 pub(crate) mod sample;
-mod start;
+pub(crate) mod separators;
 mod titles;
 mod total;
 mod units;
@@ -18,7 +16,7 @@ mod units;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use cortado_engine::sql::Doubted;
+use cortado_engine::sql::{Doubt, Doubted};
 use cortado_engine::{Compression, Format, Plan, TableSchema};
 use encoding_rs::UTF_8;
 
@@ -27,6 +25,7 @@ use super::encoding;
 use super::listing::{Listing, some_of};
 use super::scan::{self, Scanned};
 use super::source::{Kind, Source};
+use super::tidy::Form;
 use crate::Error;
 
 /// Most files of a table that are looked at; the headers of all are checked.
@@ -106,10 +105,7 @@ fn of_table(root: &Path, mut table: TableSchema) -> Result<(&'static str, Findin
     match table.files.format.unwrap_or_default() {
         Format::Csv => {
             units::find(&mut table, samples, &mut found)?;
-            let values = sample::numbers(&table, samples);
-            let spelling = numbers::find(&table, &values)?;
-            let has_doubts = values.iter().any(|value| numbers::is_in_doubt(value, &table));
-            numbers::adopt(&mut table, spelling, has_doubts, &mut found);
+            separators::of_plan(&mut table, samples, &mut found)?;
         }
         Format::Ndjson => found.words.extend(columns::of_objects(&table, samples)?),
         Format::Parquet => {}
@@ -154,8 +150,9 @@ impl Look {
     ) -> &'static str {
         let (Self { listing, samples }, format) = (self, table.files.format.unwrap_or_default());
         if format == Format::Csv {
-            let rows = [total::find(table, samples), start::marked_rows(table, samples)];
-            rows.into_iter().flatten().for_each(|message| found.doubt(Doubted::Rows, message));
+            found
+                .doubts
+                .extend(total::find(table, samples).map(|why| Doubt::new(Doubted::Rows, why)));
         }
         columns::of_headers(table, headers, found);
         if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
@@ -226,7 +223,7 @@ fn kind_words(kind: &Kind) -> impl Iterator<Item = String> {
         kind.sheet.as_ref().map(|sheet| format!("sheet '{sheet}'")),
         (kind.compression != Compression::None).then(|| kind.compression.name().to_owned()),
         (kind.encoding != UTF_8).then(|| kind.encoding.name().to_owned()),
-        kind.is_log.then(|| "a W3C log".to_owned()),
+        (kind.form == Form::Log).then(|| "a W3C log".to_owned()),
         kind.returns.then(|| "lines end with CR".to_owned()),
     ];
     words.into_iter().flatten()

@@ -5,7 +5,7 @@
 //! only, so a file always gives the same text.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read, Seek, SeekFrom};
+use std::io::{self, BufRead, BufReader, Cursor, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +17,8 @@ use encoding_rs::{Encoding, UTF_8};
 use super::converter::Converted;
 use super::footer::WithoutFooter;
 use super::text::{self, LineFeeds, has_only_returns};
-use super::{archive, compressed, foreign, json_array, ndjson, parquet, tidy, workbook};
+use super::tidy::Form;
+use super::{archive, compressed, foreign, ndjson, parquet, workbook};
 use crate::Error;
 
 /// Bytes of the text that are looked at before anything else.
@@ -32,6 +33,8 @@ pub(super) struct Source {
     /// The file on the disk, which may be its archive, and when that was written to last, as it was opened.
     stored: (PathBuf, Option<SystemTime>),
     reader: Reader,
+    /// The file, if its text can be read from any line on.
+    plain: Option<Arc<File>>,
     /// Its length; in a zip archive the packed one.
     pub(super) bytes: u64,
     /// Bytes that were read from the file.
@@ -57,14 +60,11 @@ pub(super) struct Kind {
     pub(super) encoding: &'static Encoding,
     /// Whether lines end in carriage returns alone.
     pub(super) returns: bool,
-    /// Whether it is a log in the W3C's extended format.
-    pub(super) is_log: bool,
+    pub(super) form: Form,
 }
 
 enum Reader {
-    /// The text from a place in a file on, and the options for the text at another place.
-    Plain(Stream, Arc<File>, Box<FileOptions>),
-    Other(Stream),
+    Text(Stream),
     Converted(Converted),
 }
 
@@ -95,7 +95,8 @@ impl Source {
         let source = Self {
             path,
             stored: (stored, data.modified().ok()),
-            reader: Reader::Other(Box::new(io::empty())),
+            reader: Reader::Text(Box::new(io::empty())),
+            plain: None,
             bytes: data.len(),
             consumed: Arc::default(),
             sample: Vec::new(),
@@ -106,7 +107,7 @@ impl Source {
                 compression: Compression::None,
                 encoding: UTF_8,
                 returns: false,
-                is_log: false,
+                form: Form::default(),
             },
             start: 0,
             layout: None,
@@ -117,11 +118,11 @@ impl Source {
     /// The rows of this text, which is NDJSON. The sample stays.
     fn ndjson(self, name: &str, table: &TableSchema) -> Self {
         let text: Stream = match self.reader {
-            Reader::Plain(text, ..) | Reader::Other(text) => text,
+            Reader::Text(text) => text,
             Reader::Converted(text) => Box::new(text),
         };
         let reader = Reader::Converted(Converted::new(ndjson::Lines::new(text, name, table)));
-        Self { reader, start: 0, ..self }
+        Self { reader, plain: None, start: 0, ..self }
     }
 
     fn parquet(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
@@ -183,7 +184,7 @@ impl Source {
         let (head, raw) =
             peek(compressed::limited(Box::new(raw), "zip", &self.consumed), SAMPLE_BYTES)?;
         self.kind.compression = options.compression.unwrap_or_else(|| compressed::of(&head));
-        self.unpack(raw, options, said)
+        self.unpack(raw, options, said).map(drop)
     }
 
     fn open_file(
@@ -192,7 +193,7 @@ impl Source {
         table: &TableSchema,
         said: &'static Encoding,
     ) -> io::Result<()> {
-        let (options, mut head) = (&table.files, first_bytes(&mut file, SAMPLE_BYTES)?);
+        let (options, head) = (&table.files, first_bytes(&mut file, SAMPLE_BYTES)?);
         file.rewind()?;
         if options.rules.checks_files() && archive::is_zip(&head) {
             let (text, sheet) = workbook::open(file, table)?;
@@ -201,67 +202,41 @@ impl Source {
             return self.take_text(Box::new(text), options);
         }
         self.kind.compression = options.compression.unwrap_or_else(|| compressed::of(&head));
-        let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
-        let is_plain = self.kind.compression == Compression::None
-            && encoding == UTF_8
-            && options.footer.unwrap_or(0) == 0;
-        if !is_plain
-            || is_array(&head[mark..], options)
-            || has_returns(&head[mark..], head.len() < SAMPLE_BYTES, options)
-            || tidy::is_extended_log(&head[mark..], options)
-        {
-            let raw = Counted { file, bytes: Arc::clone(&self.consumed) };
-            return self.unpack(Box::new(raw), options, said);
+        let file = Arc::new(file);
+        let raw = Counted { file: Arc::clone(&file), bytes: Arc::clone(&self.consumed) };
+        if let Some(start) = self.unpack(Box::new(raw), options, said)? {
+            (self.plain, self.start) = (Some(file), start);
         }
-        if options.rules.checks_files() {
-            foreign::check(&head[..head.len().min(foreign::HEAD_BYTES)])?;
-        }
-        (self.start, self.whole) = (mark as u64, head.len() < SAMPLE_BYTES);
-        tidy::lines(Box::new(Cursor::new(head.split_off(mark))), options)
-            .read_to_end(&mut self.sample)?;
-        self.read_plain(Arc::new(file), self.start, options.clone().into())
-    }
-
-    fn read_plain(
-        &mut self,
-        mut file: Arc<File>,
-        offset: u64,
-        options: Box<FileOptions>,
-    ) -> io::Result<()> {
-        self.consumed.store(file.seek(SeekFrom::Start(offset))?, Ordering::Relaxed);
-        let bytes = Counted { file: Arc::clone(&file), bytes: Arc::clone(&self.consumed) };
-        self.reader = Reader::Plain(tidy::lines(Box::new(bytes), &options), file, options);
         Ok(())
     }
 
+    /// Returns where the text starts in the bytes, if it can be read from any of their lines on.
     fn unpack(
         &mut self,
         raw: Stream,
         options: &FileOptions,
         said: &'static Encoding,
-    ) -> io::Result<()> {
-        let checks = options.rules.checks_files();
-        let (head, bytes) = peek(
-            compressed::open(self.kind.compression, raw, &self.consumed)?,
-            foreign::HEAD_BYTES,
-        )?;
-        if checks {
-            foreign::check(&head)?;
-        }
-        let text;
-        (text, self.kind.encoding) = text::decode(bytes, said)?;
+    ) -> io::Result<Option<u64>> {
+        let check =
+            |head: &[u8]| if options.rules.checks_files() { foreign::check(head) } else { Ok(()) };
+        let bytes = compressed::open(self.kind.compression, raw, &self.consumed)?;
+        let (head, bytes) = peek(bytes, foreign::HEAD_BYTES)?;
+        check(&head)?;
+        let (text, encoding, mark) = text::decode(bytes, said)?;
         let (sample, mut text) = peek(text, SAMPLE_BYTES)?;
-        self.kind.returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
-        if self.kind.returns {
+        check(&sample[..sample.len().min(foreign::HEAD_BYTES)])?;
+        let returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
+        if returns {
             text = Box::new(LineFeeds::new(text));
         }
-        text = tidy::lines(text, options);
-        if is_array(&sample, options) {
-            text = Box::new(json_array::Elements::new(text));
-        } else if tidy::is_extended_log(&sample, options) {
-            (text, self.kind.is_log) = (tidy::extended_log(text), true);
-        }
-        self.take_text(text, options)
+        let form = Form::of(&sample, options);
+        (self.kind.encoding, self.kind.returns, self.kind.form) = (encoding, returns, form);
+        self.take_text(form.tidy(text), options)?;
+        let is_as_stored = self.kind.compression == Compression::None
+            && encoding == UTF_8
+            && !returns
+            && options.footer.unwrap_or(0) == 0;
+        Ok((is_as_stored && form.is_by_lines(&sample)).then_some(mark as u64))
     }
 
     fn take_text(&mut self, mut text: Stream, options: &FileOptions) -> io::Result<()> {
@@ -270,7 +245,7 @@ impl Source {
         }
         let (sample, text) = peek(text, SAMPLE_BYTES)?;
         (self.whole, self.sample, self.reader) =
-            (sample.len() < SAMPLE_BYTES, sample, Reader::Other(text));
+            (sample.len() < SAMPLE_BYTES, sample, Reader::Text(text));
         Ok(())
     }
 
@@ -291,14 +266,18 @@ impl Source {
             .then(|| text.split_off(text.len().saturating_sub(SAMPLE_BYTES)))
     }
 
-    /// Goes on at this offset of a plain file; returns false for any other.
+    /// Goes on with the first line behind this offset of a plain file; returns false for any other.
     ///
     /// # Errors
     /// If the system fails.
     pub(super) fn jump(&mut self, offset: u64) -> Result<bool, Error> {
-        let Reader::Plain(_, file, options) = &self.reader else { return Ok(false) };
-        let moved = self.read_plain(Arc::clone(file), offset, options.clone());
-        moved.map(|()| true).map_err(|source| Error::io("read", &self.path, source))
+        let Some(mut file) = self.plain.clone() else { return Ok(false) };
+        let failed = |source| Error::io("read", &self.path, source);
+        file.seek(SeekFrom::Start(offset)).map_err(failed)?;
+        let mut text = BufReader::new(file);
+        text.skip_until(b'\n').map_err(failed)?;
+        self.reader = Reader::Text(self.kind.form.tidy(Box::new(text)));
+        Ok(true)
     }
 
     /// The first bytes of the text before it is converted, and whether they are all. Of a Parquet file
@@ -333,7 +312,7 @@ impl Source {
 
     fn reader(&mut self) -> &mut dyn Read {
         match &mut self.reader {
-            Reader::Plain(reader, ..) | Reader::Other(reader) => reader,
+            Reader::Text(reader) => reader,
             Reader::Converted(reader) => reader,
         }
     }
@@ -364,13 +343,8 @@ impl Source {
 
     /// Whether it can [jump](Source::jump).
     pub(super) const fn is_plain(&self) -> bool {
-        matches!(self.reader, Reader::Plain(..))
+        self.plain.is_some()
     }
-}
-
-fn is_array(sample: &[u8], options: &FileOptions) -> bool {
-    let may_be_json = options.format.map_or(!options.says_csv(), |format| format == Format::Ndjson);
-    may_be_json && options.rules.reads_arrays() && json_array::begins(sample)
 }
 
 fn has_returns(sample: &[u8], whole: bool, options: &FileOptions) -> bool {

@@ -9,24 +9,25 @@ use crate::error::invalid;
 /// Bytes that are decoded at once.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// The text of some bytes in UTF-8, and their encoding: that of their byte-order mark, or else the one that is `said`. UTF-8
-/// passes unchecked, because its reader knows the line of a bad byte.
+/// The text of some bytes in UTF-8, their encoding, and the length of their byte-order mark. The encoding is that of the
+/// mark, or else the one that is `said`. UTF-8 passes unchecked, because its reader knows the line of a bad byte.
 pub(super) fn decode(
     mut bytes: impl Read + Send + 'static,
     said: &'static Encoding,
-) -> io::Result<(Box<dyn Read + Send>, &'static Encoding)> {
+) -> io::Result<(Box<dyn Read + Send>, &'static Encoding, usize)> {
     let mut head = Vec::new();
     (&mut bytes).take("\u{feff}".len() as u64).read_to_end(&mut head)?;
     let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
     let bytes = Cursor::new(head.split_off(mark)).chain(bytes);
-    Ok((
-        if encoding == UTF_8 {
-            Box::new(bytes)
-        } else {
-            Box::new(Transcoded::new(bytes, encoding))
-        },
-        encoding,
-    ))
+    Ok(match encoding == UTF_8 {
+        true => (Box::new(bytes), encoding, mark),
+        false => (Box::new(Transcoded::new(bytes, encoding)), encoding, mark),
+    })
+}
+
+/// The number of line feeds in a text.
+pub(crate) fn line_feeds(text: &[u8]) -> u64 {
+    memchr::memchr_iter(b'\n', text).count() as u64
 }
 
 /// Text in UTF-8, decoded from another encoding. A sequence of bytes that is none of the encoding is
@@ -80,7 +81,7 @@ impl<R: Read> Transcoded<R> {
         self.at = 0;
         self.pending.drain(..read);
         self.decoded += read as u64;
-        self.lines += memchr::memchr_iter(b'\n', &self.text).count() as u64;
+        self.lines += line_feeds(&self.text);
         if let DecoderResult::Malformed(length, after) = result {
             let at = self.decoded.saturating_sub(u64::from(length) + u64::from(after));
             let message = format!(

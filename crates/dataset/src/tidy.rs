@@ -6,39 +6,64 @@ mod objects;
 
 use std::io::Read;
 
-use cortado_engine::{FileOptions, Format};
+use cortado_engine::FileOptions;
 
 use self::extended_log::ExtendedLog;
-pub(super) use self::extended_log::begins as is_extended_log;
 use self::marks::WithoutMarks;
 use self::objects::OnLines;
+use crate::ndjson;
 
 type Stream = Box<dyn Read + Send>;
 
-/// The text as the job's conversion makes it. It may begin anywhere in a file.
-pub(super) fn lines(text: Stream, options: &FileOptions) -> Stream {
-    match options.format {
-        _ if options.conversion.is_first() => text,
-        Some(Format::Ndjson) => Box::new(OnLines::new(WithoutMarks::new(text))),
-        _ => Box::new(WithoutMarks::new(text)),
+/// What a text is, beyond its encoding and its line ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Form {
+    /// The job's rules take it as it is.
+    #[default]
+    Untouched,
+    /// Records, which may begin with byte-order marks.
+    Records,
+    Json,
+    /// A log in the W3C's extended format.
+    Log,
+}
+
+impl Form {
+    /// The form of a text that begins with this sample.
+    pub(super) fn of(sample: &[u8], options: &FileOptions) -> Self {
+        let is_array = options.rules.reads_arrays() && sample.trim_ascii_start().starts_with(b"[");
+        match ndjson::is_json(sample, options) {
+            true if options.tidies() || is_array => Self::Json,
+            _ if !options.tidies() => Self::Untouched,
+            _ if extended_log::begins(sample, options) => Self::Log,
+            _ => Self::Records,
+        }
     }
-}
 
-/// A log in the W3C's extended format, as a table with tabs.
-pub(super) fn extended_log(text: Stream) -> Stream {
-    Box::new(ExtendedLog::new(text))
-}
+    /// The text with a row on each line, or in each record.
+    pub(super) fn tidy(self, text: Stream) -> Stream {
+        match self {
+            Self::Untouched => text,
+            Self::Records => Box::new(WithoutMarks::new(text)),
+            Self::Json => Box::new(OnLines::new(text)),
+            Self::Log => Box::new(ExtendedLog::new(WithoutMarks::new(text))),
+        }
+    }
 
-/// Whether a byte-order mark begins a line of a text.
-pub(super) fn has_marks(text: &[u8]) -> bool {
-    memchr::memmem::find(text, "\n\u{feff}".as_bytes()).is_some()
+    /// Whether the same holds for the text from the start of any line on.
+    pub(super) fn is_by_lines(self, sample: &[u8]) -> bool {
+        match self {
+            Self::Untouched | Self::Records => true,
+            Self::Json => ndjson::begins_with_line(sample),
+            Self::Log => false,
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use std::io;
 
-    use cortado_engine::Conversion;
     use proptest::prelude::*;
 
     use super::*;
@@ -52,18 +77,15 @@ mod tests {
         }
     }
 
-    fn tidied(text: &str, format: Format, piece: u64) -> String {
-        let (format, conversion) = (Some(format), Conversion::V2);
-        let options = FileOptions { format, conversion, ..FileOptions::default() };
-        let pieces = Pieces(io::Cursor::new(text.into()), piece);
-        io::read_to_string(lines(Box::new(pieces), &options)).unwrap()
+    fn tidied(text: &str, form: Form, piece: u64) -> io::Result<String> {
+        io::read_to_string(form.tidy(Box::new(Pieces(io::Cursor::new(text.into()), piece))))
     }
 
     proptest! {
         #[test]
         fn marks_go_only_at_the_starts_of_lines(text in "[a\n\u{feff}\u{fefe}\u{ff21}]{0,30}", piece in 1..9_u64) {
             let expected = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}'));
-            prop_assert_eq!(tidied(&text, Format::Csv, piece), String::from_iter(expected));
+            prop_assert_eq!(tidied(&text, Form::Records, piece).unwrap(), String::from_iter(expected));
         }
 
         #[test]
@@ -73,15 +95,23 @@ mod tests {
         ) {
             let json = |text: &String| serde_json::json!({ "a": [{ "b": text }, {}] }).to_string();
             let text = String::from_iter(objects.iter().map(|(text, gap)| json(text) + gap));
-            let lines = tidied(&text, Format::Ndjson, piece);
+            let lines = tidied(&text, Form::Json, piece).unwrap();
             let expected = Vec::from_iter(objects.iter().map(|(text, _)| json(text)));
             prop_assert_eq!(Vec::from_iter(lines.lines().map(str::trim)), expected);
         }
     }
 
     #[test]
+    fn an_element_keeps_its_line_and_a_cut_array_is_an_error() {
+        let read = |text| tidied(text, Form::Json, 99);
+        let array = "[\n {\"a\": [1,\n2]},\n {\"b\": \"],\"}, {}\n]\n[ ]";
+        assert_eq!(read(array).unwrap(), "\n{\"a\": [1,2]}\n\n{\"b\": \"],\"}\n{}\n");
+        assert!(read("[{}, {}").unwrap_err().to_string().contains("has no end"));
+    }
+
+    #[test]
     fn a_log_names_its_fields_in_a_directive() {
-        let read = |text: &'static str| io::read_to_string(extended_log(Box::new(text.as_bytes())));
+        let read = |text: &'static str| tidied(text, Form::Log, 99);
         let blanks = "#Software: x\r\n#Fields: a b c\r\n1 - \"x y\"\r\n#Fields: a b c\r\n2 -3 z";
         assert_eq!(read(blanks).unwrap(), "\na\tb\tc\n1\t\t\"x y\"\n\n2\t-3\tz\n");
         assert_eq!(read("#fields\ta\tb\nx y\t-\n").unwrap(), "a\tb\nx y\t\n");

@@ -180,7 +180,7 @@ fn convert(
         let format = cells.styles().get(style).and_then(|style| style.number_format.as_ref());
         let format = format.map_or("", |format| &format.format_code);
         let wanted = column.filter(|_| !is_discovered);
-        let text = cells::text(cell.get_value(), (format, point), wanted, table.files.conversion);
+        let text = cells::text(cell.get_value(), (format, point), wanted, &table.files);
         let Some(text) = text else {
             has_gaps |= column.is_some();
             continue;

@@ -59,7 +59,7 @@ proptest! {
     }
 
     #[test]
-    fn headers_do_not_depend_on_chunks(text in "(\u{feff})?[ab,\"\n\r]{0,20}") {
+    fn headers_do_not_depend_on_chunks(text in "[ab,\"\n\r]{0,20}") {
         let whole = read_header(text.as_bytes(), true);
         let mut last = Ok(HeaderRead::NeedMore);
         for len in 0..=text.len() {
@@ -150,11 +150,10 @@ fn headers_are_read_with_everything_exports_do() {
         other => panic!("{other:?}"),
     };
     assert_eq!(read(b"a,b\n1,2"), ("a|b".into(), 4, 1));
-    assert_eq!(read(b"\xef\xbb\xbfa,\"b,\"\"c\" \r\n1"), ("a|b,\"c".into(), 15, 1));
+    assert_eq!(read(b"a,\"b,\"\"c\" \r\n1"), ("a|b,\"c".into(), 12, 1));
     assert_eq!(read(b"\n\r\n\"x\ny\",b\n"), ("x\ny|b".into(), 11, 4));
     assert_eq!(read(b"a,b"), ("a|b".into(), 3, 0));
     assert_eq!(read(b""), (String::new(), 0, 0));
-    assert_eq!(read(b"\xef\xbb\xbf"), (String::new(), 3, 0));
     assert_eq!(read(b"\n\n"), (String::new(), 2, 2));
     assert_eq!(read_header(b"a,b", false), Ok(HeaderRead::NeedMore));
     assert_eq!(read_header(b"a,\"b\n", true), Err(HeaderReadError::Unclosed));

@@ -58,7 +58,7 @@ pub fn decode<'a>(
     // This pass also brings the batch into the processor's caches, at the speed of memory.
     let valid_utf8 = simdutf8::basic::from_utf8(payload).is_ok();
     let RowSpans { starts, problems, spans, .. } =
-        RowSpans::find(layout, dialect, payload, &mut side);
+        RowSpans::find(layout, (dialect, files.has_null_lines()), payload, &mut side);
     let no_data = NoData::of(table, layout, payload);
     let mut bad =
         no_data.as_ref().map_or_else(Vec::new, |no_data| no_data.among(&starts, &spans, &side));

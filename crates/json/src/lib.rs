@@ -1,4 +1,4 @@
-//! JSON [documents](Document) that borrow their texts, and [JSON Schemas](Schema) for them.
+//! JSON [documents](Document) that borrow their texts, [JSON Schemas](Schema) for them, and a [`splitter`] of JSON text.
 //!
 //! The validator of the `jsonschema` crate is generic, and takes half a minute to compile. In a crate of its
 //! own that happens once, and not again with each change of `cortado-stream` and in its tests.
@@ -8,6 +8,7 @@ mod document;
 mod error;
 mod numbers;
 mod schema;
+pub mod splitter;
 
 pub use document::{Document, Node, Plain};
 pub use error::SchemaError;

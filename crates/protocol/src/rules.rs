@@ -30,7 +30,8 @@ impl Rules {
     /// Keys of events are compared with [`Rules::compares_values`], and files are read with [`Rules::reads_arrays`].
     /// SQL has its second version, and streams have columns of the type `numeric`.
     pub const V3: Self = Self(3);
-    /// The ids of events may have 2 KiB, and their times may by default be five minutes ahead.
+    /// The ids of events may have 2 KiB, and their times may by default be five minutes ahead. All plans read their
+    /// files as SQL does, and a cell that shows a percentage may give the number that it holds.
     pub const V4: Self = Self(4);
     /// The newest rules that this program knows.
     pub const NEWEST: Self = Self::V4;

@@ -65,8 +65,16 @@ impl Error {
                  when_supported for a bucket with Object Lock, and when_required for a service without checksums"
                 ))
             }
+            // Amazon redirects without a location, and the library drops the body of that answer.
+            _ if text.contains("redirect")
+                || matches!(code, Some("PermanentRedirect" | "AuthorizationHeaderMalformed")) =>
+            {
+                Self::Refused(format!(
+                    "{url}: the bucket is in another region; set AWS_REGION to the bucket's, and check AWS_ENDPOINT_URL"
+                ))
+            }
             _ if is_forbidden
-                || ["403 Forbidden", "400 Bad Request", "405 Method Not Allowed", "redirect"]
+                || ["403 Forbidden", "400 Bad Request", "405 Method Not Allowed"]
                     .iter()
                     .any(|status| text.contains(status)) =>
             {
@@ -76,6 +84,23 @@ impl Error {
                 ))
             }
             _ => Self::Unreachable(format!("{url}: {}", code.unwrap_or(&text))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bucket_in_another_region_is_named_as_such() {
+        for text in [
+            "Received redirect without LOCATION",
+            "400 Bad Request: <Code>AuthorizationHeaderMalformed</Code>",
+        ] {
+            let error = object_store::Error::Generic { store: "S3", source: text.into() };
+            let told = Error::of("s3://b/k".to_owned(), &error).to_string();
+            assert!(told.contains("another region; set AWS_REGION"), "{told}");
         }
     }
 }

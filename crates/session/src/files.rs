@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cortado_dataset::{CONVERSION, Discovered, Survey};
+use cortado_dataset::{Depth, Discovered};
 use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
 use cortado_sdk::Error;
 
@@ -106,7 +106,7 @@ struct Pattern {
     written: String,
     /// Where its files are: the pattern itself, or the path of a pipe's copy.
     path: String,
-    survey: Survey,
+    depth: Depth,
     found: Discovered,
 }
 
@@ -119,7 +119,7 @@ impl<'o> Files<'o> {
     pub(crate) async fn add(
         &mut self,
         pattern: String,
-        survey: Survey,
+        depth: Depth,
         pipes: &mut Pipes,
         to: &mut Catalog,
     ) -> Result<(), Error> {
@@ -131,10 +131,10 @@ impl<'o> Files<'o> {
             None => pattern.clone(),
         };
         self.found.retain(|earlier| earlier.written != pattern);
-        self.found.push(Pattern { written: pattern, path, survey, found: Discovered::default() });
+        self.found.push(Pattern { written: pattern, path, depth, found: Discovered::default() });
         let patterns: Vec<_> = self.found.iter().map(|file| file.path.as_str()).collect();
         let (root, below) = self.finder.locate(&self.options.data, &patterns)?;
-        for (Pattern { written, survey, found, .. }, pattern) in self.found.iter_mut().zip(below) {
+        for (Pattern { written, depth, found, .. }, pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {
                 continue;
             }
@@ -144,14 +144,13 @@ impl<'o> Files<'o> {
             let keys = keys.map(|reading| (reading.key.clone(), reading.value.clone())).collect();
             *found = self
                 .finder
-                .discover(root.clone(), pattern, keys, self.options.types.clone(), *survey)
+                .discover(root.clone(), pattern, keys, self.options.types.clone(), *depth)
                 .await?;
             if self.is_strict {
                 found.table.options.insert(FileTable::STRICT.to_owned(), true.into());
             }
             to.files.insert(written.clone(), found.table.clone());
             to.remarks.insert(written.clone(), found.remarks.clone());
-            to.conversion = CONVERSION;
             to.renamed.remove(written);
             to.renamed.extend(
                 (!found.renamed.is_empty()).then(|| (written.clone(), found.renamed.clone())),

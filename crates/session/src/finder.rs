@@ -3,7 +3,7 @@
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Component, Path, PathBuf};
 
-use cortado_dataset::{Discovered, Survey, scan};
+use cortado_dataset::{Depth, Discovered, scan};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::blocking;
@@ -19,14 +19,14 @@ pub trait Finder: Send + Sync {
     /// If a pattern names what may not be read.
     fn locate(&self, data: &Path, patterns: &[&str]) -> Result<(PathBuf, Vec<String>), Error>;
 
-    /// Like [`Survey::discover`].
+    /// Like [`cortado_dataset::discover`].
     fn discover(
         &self,
         root: PathBuf,
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
-        survey: Survey,
+        depth: Depth,
     ) -> Reply<'_, Discovered>;
 
     /// The path of a pipe, if the pattern names one that may be read.
@@ -70,9 +70,11 @@ impl Finder for OwnFiles {
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
-        survey: Survey,
+        depth: Depth,
     ) -> Reply<'_, Discovered> {
-        Box::pin(blocking(move || Ok(survey.discover(&root, &pattern, &options, &types)?)))
+        Box::pin(blocking(move || {
+            Ok(cortado_dataset::discover(&root, &pattern, &options, &types, depth)?)
+        }))
     }
 
     fn scan(&self, root: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>> {

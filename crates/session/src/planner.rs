@@ -12,7 +12,7 @@ pub(crate) mod wanted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cortado_dataset::{Depth, Survey};
+use cortado_dataset::Depth;
 use cortado_engine::sql::{
     self, Catalog, Description, Optimizer, SqlError, SqlState, Statement, Unprepared, Work,
 };
@@ -140,8 +140,7 @@ impl Planner {
                     self.seen.has_files = true;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
-                    let survey = Survey { depth, rules: txn.rules().await? };
-                    files.add(pattern, survey, &mut self.pipes, &mut sources.catalog).await?;
+                    files.add(pattern, depth, &mut self.pipes, &mut sources.catalog).await?;
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {

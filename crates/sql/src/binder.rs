@@ -40,6 +40,7 @@ mod stored;
 mod subquery;
 mod system_columns;
 mod table_function;
+mod uses;
 pub(crate) mod window;
 mod windowing;
 mod write;
@@ -56,7 +57,7 @@ use crate::lineage::Casts;
 use crate::tokens::{make_cast, names_rows, rounded_intervals};
 
 use self::error::{Binding, coded, refuse, wrong};
-pub use self::findings::{FileTimes, Findings, Loss, Mention, Retyped};
+pub use self::findings::{FileTimes, Findings, Loss, Mention, Retyped, Use};
 use self::scope::{Env, OpenQuery, Read, Rows, Scanned};
 use crate::catalog::{NamedQuery, RESULT_FILE, TABLE_FILE};
 use crate::{Catalog, Query, Unprepared, Work, syntax};
@@ -80,7 +81,7 @@ pub fn bind(work: &Work, catalog: &Catalog) -> Result<(Logical, Findings), Unpre
     binder.found.now_us = catalog.context.as_ref().map(|context| context.now_us);
     binder.work(work)?;
     binder.note_sums();
-    binder.note_texts();
+    binder.note_uses();
     Ok((binder.plan, binder.found))
 }
 

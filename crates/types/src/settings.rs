@@ -100,10 +100,6 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Those with which a session begins, except on the PostgreSQL port.
-    pub const INITIAL: Self =
-        Self { dialect: Dialect::Postgres, zone: None, refuses_division: true };
-
     /// Whether a stored definition need not name them.
     pub fn is_default(&self) -> bool {
         *self == Self::default()

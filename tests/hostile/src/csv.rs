@@ -131,7 +131,7 @@ pub fn samples() -> Vec<Vec<u8>> {
     for (table, (_, header, rows)) in sample::FILES.into_iter().enumerate() {
         for long in [0, 0xff] {
             let head = [(table as u8) << 1, 40, 0, 7, 0, long];
-            let file = format!("\u{feff}{header}\r\n{rows}{}", rows.replace('\n', "\r\n"));
+            let file = format!("{header}\r\n{rows}{}", rows.replace('\n', "\r\n"));
             samples.push([&head[..], file.as_bytes()].concat());
         }
     }

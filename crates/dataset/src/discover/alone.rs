@@ -4,11 +4,11 @@
 use cortado_engine::{ColumnSchema, TableSchema};
 
 use super::columns::{Column, Reading};
-use super::numbers::{Numbers, any_number};
-use super::separators::Judge;
 use super::times::{self, Spelling};
 use super::witnesses::Witness;
 use crate::Error;
+use crate::numbers::{Numbers, any_number};
+use crate::sniff::separators::{Judge, spellings};
 
 pub(super) struct Alone<'t> {
     table: &'t TableSchema,
@@ -23,7 +23,7 @@ impl<'t> Alone<'t> {
 
     /// For each column of a file that has such values: its field, the file's reading if it has one, and a value.
     pub(super) fn readings(&self, columns: &[Column]) -> Vec<(usize, Option<Reading>, Witness)> {
-        let spellings = super::separators::spellings(self.table);
+        let spellings = spellings(self.table);
         let as_numbers = |column: &Column| {
             let notation = (self.table.files.unit_of(&column.name), &spellings[..]);
             Numbers::of(column.values(), &self.reader, notation).filter(|own| !own.are_codes())

@@ -17,6 +17,7 @@ pub(super) const MARKERS: [&str; 4] = ["NULL", "Null", "null", "\\N"];
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// What the files of a pattern hold.
+#[derive(Default)]
 pub(super) struct Contents {
     pub(super) columns: Columns,
     /// The files with their headers, if their format has headers.
@@ -28,26 +29,16 @@ pub(super) struct Contents {
     /// Whether some are workbooks, and whether all are.
     pub(super) has_sheets: bool,
     pub(super) are_sheets: bool,
-    /// Whether they have one column, and blank lines.
-    pub(super) has_blank_lines: bool,
+    /// The number of a file with blank lines, if they have one column.
+    pub(super) with_blank_lines: Option<usize>,
     pub(super) renamed: Renamed,
     /// The structs whose fields are columns.
     pub(super) structs: Vec<String>,
 }
 
 impl Contents {
-    pub(super) const fn of(columns: Columns) -> Self {
-        Self {
-            columns,
-            headers: Vec::new(),
-            rows: 0,
-            is_whole: true,
-            has_sheets: false,
-            are_sheets: false,
-            has_blank_lines: false,
-            renamed: Renamed::new(),
-            structs: Vec::new(),
-        }
+    pub(super) fn of(columns: Columns) -> Self {
+        Self { columns, is_whole: true, ..Self::default() }
     }
 }
 
@@ -72,6 +63,8 @@ pub(super) struct Column {
     pub(super) is_folder: bool,
     /// Whether a file declares decimals.
     pub(super) has_decimals: bool,
+    /// What its integers count, if files declare durations.
+    pub(super) units_of_time: BTreeSet<String>,
     /// Whether its values are all strings of JSON.
     pub(super) is_quoted: bool,
     /// Whether a workbook says of a value that may have another type that it is a text.
@@ -183,6 +176,10 @@ impl Columns {
 
     pub(super) fn at(&mut self, column: usize) -> &mut Column {
         &mut self.all[column]
+    }
+
+    pub(super) fn named(&mut self, name: &str) -> Option<&mut Column> {
+        self.all.get_mut(*self.by_name.get(name)?)
     }
 
     /// Adds a column, or its values to the one of the same name.

@@ -11,6 +11,7 @@ use super::depth::Depth;
 use crate::Error;
 use crate::ndjson::LINE_BYTES;
 use crate::source::{SAMPLE_BYTES, Source};
+use crate::text::line_feeds;
 
 /// Files with at most so many bytes together are read whole, as long as they unpack to no more than twice that.
 const WHOLE_BYTES: u64 = 4 << 20;
@@ -104,10 +105,6 @@ fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Res
     Ok(all)
 }
 
-pub(super) fn line_feeds(text: &[u8]) -> u64 {
-    memchr::memchr_iter(b'\n', text).count() as u64
-}
-
 /// Pieces of a file with about so many bytes together, and about the length of all its text.
 fn pieces(mut source: Source, share: u64) -> Result<(Vec<Piece>, u64), Error> {
     let share = share.max(SAMPLE_BYTES as u64 + 2 * PIECE_BYTES);
@@ -143,8 +140,5 @@ fn piece(source: &mut Source, bytes: u64, is_first: bool) -> Result<Piece, Error
             break is_last;
         }
     };
-    if !is_first {
-        text.drain(..memchr::memchr(b'\n', &text).map_or(text.len(), |end| end + 1));
-    }
     Ok(Piece { text, is_first, line: is_first.then_some(1), is_last })
 }

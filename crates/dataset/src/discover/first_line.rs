@@ -6,7 +6,7 @@ use cortado_engine::{TableSchema, unit};
 use super::columns::MARKERS;
 use super::times;
 use crate::Error;
-use crate::sniff::sample::{Findings, GAPS, Sample, is_period};
+use crate::sniff::sample::{Findings, Sample, is_gap, is_period};
 
 /// Most records with which the first one is compared.
 const COMPARED_RECORDS: usize = 50;
@@ -42,7 +42,7 @@ pub(super) fn settle(
         let delimiter = table.files.dialect().delimiter;
         let is_filled = |line: &[u8]| line.trim_ascii().iter().any(|byte| *byte != delimiter);
         samples.iter().any(|sample| {
-            let mut above = sample.text.split(|byte| *byte == b'\n').take(*lines as usize);
+            let mut above = sample.text.split(|byte| *byte == b'\n').take(*lines as usize + 1);
             above.all(|line| line.contains(&delimiter) && is_filled(line))
         })
     };
@@ -155,8 +155,8 @@ fn judge_field(field: usize, value: &[u8], others: &[&[u8]]) -> Verdict {
     let data_if = |is_data| if is_data { Verdict::Data } else { Verdict::Header };
     let Some(own) = Looks::of(value) else {
         // Data frames write their index first, without a name.
-        let is_gap = field > 0 && !below.is_empty() && !has_words;
-        return if is_gap { Verdict::MayBeData } else { Verdict::Unknown };
+        let is_missing = field > 0 && !below.is_empty() && !has_words;
+        return if is_missing { Verdict::MayBeData } else { Verdict::Unknown };
     };
     match own {
         _ if is_mailbox(value) && others.iter().any(|other| is_mailbox(other)) => Verdict::Data,
@@ -164,9 +164,7 @@ fn judge_field(field: usize, value: &[u8], others: &[&[u8]]) -> Verdict {
         _ if has_words => Verdict::Unknown,
         Looks::Word | Looks::Amount if below.is_empty() => Verdict::Unknown,
         Looks::Word if MARKERS.iter().any(|null| null.as_bytes() == value) => Verdict::Data,
-        Looks::Word if GAPS.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(value)) => {
-            Verdict::MayBeData
-        }
+        Looks::Word if is_gap(value) => Verdict::MayBeData,
         Looks::Word => Verdict::Header,
         Looks::Period if !below.contains(&own) => Verdict::LikelyHeader,
         Looks::Amount => data_if(below.contains(&own)),

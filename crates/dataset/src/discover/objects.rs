@@ -11,9 +11,11 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::alone::Alone;
 use super::columns::{Column, Columns, Contents};
 use super::depth::Depth;
 use super::excerpt::{self, Counted, Piece};
+use super::times;
 use super::witnesses::Place;
 use crate::Error;
 use crate::sniff::sample::Findings;
@@ -35,18 +37,48 @@ pub(super) fn read(
     let size = |name| Source::size(root, name, table);
     let sizes = names.iter().map(|name| Ok((name.as_str(), size(name)?)));
     let sizes: Vec<_> = sizes.collect::<Result<_, Error>>()?;
+    let mut contents = collect((root, table), (0, &sizes), depth, found)?;
+    let has_days =
+        |column: &Column| times::find(column.values()).iter().any(|own| own.day().is_some());
+    if names.len() > 1 && contents.is_whole && contents.columns.all().iter().any(has_days) {
+        let alone = Alone::new(table)?;
+        for file in 0..names.len() {
+            let own = collect(
+                (root, table),
+                (file, &sizes[file..=file]),
+                depth,
+                &mut Findings::default(),
+            )?;
+            for (at, reading, witness) in alone.readings(own.columns.all()) {
+                let column = contents.columns.named(&own.columns.all()[at].name);
+                column
+                    .into_iter()
+                    .for_each(|column| _ = column.alone.insert(reading, witness.clone()));
+            }
+        }
+    }
+    Ok(contents)
+}
+
+/// Reads some files with their sizes, of which the first one has this number.
+fn collect(
+    (root, table): (&Path, &TableSchema),
+    (first_file, sizes): (usize, &[(&str, u64)]),
+    depth: Depth,
+    found: &mut Findings,
+) -> Result<Contents, Error> {
     let mut top = Key::default();
-    let add = |file, piece: &Piece| {
+    let add = |file: usize, piece: &Piece| {
         let lines = (0..).zip(piece.text.split_inclusive(|byte| *byte == b'\n'));
         let objects = lines.filter_map(|(at, line)| {
-            let place = Place { file, line: piece.line.map(|first| first + at) };
+            let place = Place { file: first_file + file, line: piece.line.map(|first| first + at) };
             Some((serde_json::from_slice(line).ok()?, place))
         });
         let rows = objects.map(|(object, place)| top.add_members(object, (table, place), 0)).count()
             as u64;
         Counted { rows, bytes: memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1) }
     };
-    let covered = excerpt::read((root, table), &sizes, BTreeSet::new(), depth, add)?;
+    let covered = excerpt::read((root, table), sizes, BTreeSet::new(), depth, add)?;
     let mut columns = Columns::default();
     for member in top.members {
         match member.column.name.clone() {

@@ -8,22 +8,21 @@ use std::sync::Arc;
 
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{ROW_END, Records};
+use cortado_engine::sql::Doubted;
 use cortado_protocol::job::FileSpec;
 
 use super::alone::Alone;
 use super::columns::{Column, Columns, Contents};
 use super::depth::Depth;
-use super::excerpt::{self, Counted, Piece, line_feeds};
+use super::excerpt::{self, Counted, Piece};
 use super::first_line;
 use super::witnesses::Place;
 use crate::sniff::Look;
 use crate::sniff::quotes::Quoting;
 use crate::sniff::sample::Findings;
 use crate::source::Source;
+use crate::text::line_feeds;
 use crate::{Error, names, prologue, scan, workbook};
-
-const BLANK_LINES: &str = "the table has one column, and its blank lines are no rows; if they stand for null, write \
-                           the file as .ndjson or .parquet, or with another column";
 
 /// Reads the headers of all files, and values of some.
 pub(super) fn read(
@@ -48,8 +47,11 @@ pub(super) fn read(
     if table.files.dialect() != dialect {
         contents = collect(root, table, look, depth, &mut Quoting::new(dialect))?;
     }
-    if contents.has_blank_lines {
-        found.warnings.push(BLANK_LINES.to_owned());
+    if let Some(file) = contents.with_blank_lines.filter(|_| table.files.null.is_none()) {
+        found.doubt(Doubted::Nulls, format!(
+            "{} has one column, so its blank lines may be nulls; --read 'null=[\"\"]' reads them so, and --read 'null=[]' leaves them out",
+            contents.headers[file].name
+        ));
     }
     let renamed = contents.renamed.iter();
     found.words.extend(renamed.map(|(written, name)| {
@@ -82,7 +84,7 @@ fn collect(
     let text_cells =
         headers.iter().filter(|_| has_sheets).map(|file| text_cells(root, file, table));
     let text_cells = text_cells.collect::<Result<Vec<_>, _>>()?;
-    let (is_list, mut has_blank_lines) = (columns.all().len() == 1, false);
+    let (is_list, mut with_blank_lines) = (columns.all().len() == 1, None);
     // The number of the file that is being read, and its columns by their fields.
     let mut own: Option<(usize, Vec<Column>)> = None;
     let alone = (headers.len() > 1).then(|| Alone::new(table)).transpose()?;
@@ -114,6 +116,7 @@ fn collect(
         while let Some(record) = records.next() {
             // Blank lines may stand before the record.
             let text = &piece.text[end..start + records.position()];
+            with_blank_lines = with_blank_lines.or((is_list && is_blank(text)).then_some(at));
             let blank = text.len() - text.trim_ascii_start().len();
             let place =
                 Place { file: at, line: line.map(|line| line + line_feeds(&text[..blank])) };
@@ -129,8 +132,8 @@ fn collect(
             }
             rows += 1;
         }
-        let mut lines = piece.text[start..].split_inclusive(|byte| *byte == b'\n');
-        has_blank_lines |= is_list && lines.any(|line| matches!(line, b"\n" | b"\r\n"));
+        let rest = &piece.text[end..start + records.position()];
+        with_blank_lines = with_blank_lines.or((is_list && is_blank(rest)).then_some(at));
         Counted { rows, bytes: start + records.position() }
     };
     let sizes: Vec<_> = headers.iter().map(|file| (file.name.as_str(), file.bytes)).collect();
@@ -153,7 +156,7 @@ fn collect(
         is_whole: covered.is_whole,
         has_sheets,
         are_sheets: has_sheets && look.samples.iter().all(|sample| sample.is_sheet),
-        has_blank_lines,
+        with_blank_lines,
         renamed,
         structs: Vec::new(),
     })
@@ -175,6 +178,11 @@ fn text_cells(
         texts.retain(|text| file.header.get(*field).is_none_or(|name| name.as_bytes() != text));
     }
     Ok(found)
+}
+
+/// Whether a text begins with a blank line.
+fn is_blank(text: &[u8]) -> bool {
+    matches!(text, [b'\n', ..] | [b'\r', b'\n', ..])
 }
 
 /// Whether a record is the header again, as in files that were joined.

@@ -2,12 +2,10 @@
 //! take little memory.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
 use super::times;
+use crate::numbers::shapes::{MOST_SHAPES, is_address, is_round, shape, survives_float};
 
-/// A column with more shapes is no column of numbers.
-pub(super) const MOST_SHAPES: usize = 4_096;
 /// No number and no time is longer.
 const VALUE_BYTES: usize = 128;
 /// The tests of [`passes`].
@@ -78,53 +76,8 @@ fn passes(test: u8, value: &[u8]) -> bool {
     }
 }
 
-/// Whether a float gives the digits of a number back, as it does for any that a program has printed from a float. True for
-/// what is no number.
-pub(super) fn survives_float(value: &[u8]) -> bool {
-    /// A float holds so many digits of any number.
-    const HELD: usize = 15;
-    if value.len() <= HELD {
-        return true;
-    }
-    let digits = |text: &[u8]| {
-        let mantissa = text.iter().take_while(|byte| !matches!(byte, b'e' | b'E'));
-        let digits = String::from_iter(
-            mantissa.filter(|byte| byte.is_ascii_digit()).map(|byte| char::from(*byte)),
-        );
-        digits.trim_matches('0').to_owned()
-    };
-    let Ok(float) = String::from_utf8_lossy(value.trim_ascii()).replace(',', ".").parse::<f64>()
-    else {
-        return true;
-    };
-    let own = digits(value);
-    own.len() <= HELD
-        || own == digits(format!("{float:e}").as_bytes())
-        || own == digits(format!("{float:.*e}", own.len() - 1).as_bytes())
-}
-
 /// Whether it is a UUID as results write it. Other spellings would come out changed.
 pub(super) fn is_uuid(value: &[u8]) -> bool {
     let is_usual = value.len() == 36 && !value.iter().any(u8::is_ascii_uppercase);
     is_usual && uuid::Uuid::try_parse_ascii(value).is_ok()
-}
-
-pub(super) fn is_round(value: &[u8]) -> bool {
-    value.ends_with(b".000")
-}
-
-pub(super) fn is_address(value: &[u8]) -> bool {
-    str::from_utf8(value).is_ok_and(|text| text.trim().parse::<Ipv4Addr>().is_ok())
-}
-
-/// A hash of a value in which all digits are alike, except for a zero in front and the digits of an exponent.
-pub(super) fn shape(value: &[u8]) -> u64 {
-    let (mut is_first, mut is_exponent) = (true, false);
-    value.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        let is_digit = byte.is_ascii_digit();
-        let counts = !is_digit || is_exponent || (is_first && *byte == b'0');
-        is_first &= !is_digit;
-        is_exponent |= matches!(byte, b'e' | b'E');
-        (hash ^ u64::from(if counts { *byte } else { b'1' })).wrapping_mul(0x0100_0000_01b3)
-    })
 }

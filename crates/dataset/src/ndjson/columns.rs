@@ -74,11 +74,6 @@ fn member<'j>(json: &'j RawValue, key: &String) -> Option<&'j RawValue> {
         .ok()?[0]
 }
 
-/// Checks that a line starts with an object.
-pub(super) fn check_object(line: &[u8]) -> serde_json::Result<()> {
-    Object(&[]).deserialize(&mut serde_json::Deserializer::from_slice(line)).map(drop)
-}
-
 /// Reads of an object the values of some keys. Of equal keys the last one counts.
 struct Object<'c>(&'c [String]);
 

@@ -70,20 +70,14 @@ fn bytes_that_are_no_utf_8_are_an_error_unless_the_plan_says_the_encoding() {
 }
 
 #[test]
-fn texts_are_told_apart_by_their_first_line() {
-    for (text, expected) in [
-        ("{\"k\":1}\n{", Guess::Lines),
-        (" \n{\"k\":\"cut", Guess::Lines),
-        ("{\"k\":NaN}\n{\"k\":1}\n", Guess::Lines),
-        ("{\n  \"k\": 1\n}", Guess::Document),
-        ("[{\"k\":1}]", Guess::Document),
-        ("[\n  {", Guess::Document),
-        ("[k],[v]\n", Guess::Other),
-        ("{k},v\n", Guess::Other),
-        ("k,v\n", Guess::Other),
-        ("", Guess::Other),
-    ] {
-        assert_eq!(guess(text.as_bytes()), expected, "{text}");
+fn json_is_told_from_csv_by_its_start() {
+    let is_json = |text: &str| is_json(text.as_bytes(), &FileOptions::default());
+    for text in [" \n{\"k\":\"cut", "{\"k\":NaN}", "{\n  \"k\": 1\n}", "[\n  {", "[ ]\n", "# a\n{}"]
+    {
+        assert!(is_json(text), "{text}");
+    }
+    for text in ["[k],[v]\n", "[],v\n", "{k},v\n", "k,v\n", ""] {
+        assert!(!is_json(text), "{text}");
     }
 }
 

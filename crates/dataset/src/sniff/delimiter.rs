@@ -4,7 +4,7 @@
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{Dialect, Records};
 
-use super::sample::{Sample, ambiguous, records_each, shown};
+use super::sample::{Sample, records_each, shown};
 use crate::Error;
 
 /// The delimiters that are looked for, the default first.
@@ -39,10 +39,13 @@ pub(super) fn find(schema: &TableSchema, samples: &[Sample]) -> Result<u8, Error
         [first, ..] if !first.splits => Ok(first.delimiter),
         [first, second, ..] => {
             let file = samples.first().map_or("", |sample| sample.name.as_str());
-            let reading =
-                |fit: Fit| format!("fields end with {}", shown(char::from(fit.delimiter)));
-            let key = format!("delimiter = \"{}\"", char::from(first.delimiter).escape_default());
-            Err(ambiguous(schema, file, [reading(first), reading(second)], &key))
+            let [one, other] = [first, second].map(|fit| shown(char::from(fit.delimiter)));
+            Err(Error::BadInput(format!(
+                "table {}: {file} can be read in two ways: fields end with {one}, or with {other}; say which in the plan: \
+                 delimiter = \"{}\"",
+                schema.name,
+                char::from(first.delimiter).escape_default()
+            )))
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Finds how the files of a table of CSV are cut into fields, one question after the other. Each answer goes into the table,
 //! so the next question reads the files with it.
 
-use cortado_engine::TableSchema;
 use cortado_engine::csv::ROW_END;
+use cortado_engine::{TableSchema, Type};
 
-use super::sample::{Findings, Sample, counted, shown};
-use super::{delimiter, quotes, start, titles};
+use super::sample::{FIRST_RECORDS, Findings, Sample, shown};
+use super::{delimiter, quotes, titles};
 use crate::Error;
 
 /// Completes the options of a table, and adds them to what was `found`.
@@ -15,13 +15,8 @@ pub(super) fn find(
     found: &mut Findings,
 ) -> Result<(), Error> {
     let said = table.files.clone();
-    if said.has_header() && !table.columns.is_empty() {
-        start::find_header(table, samples);
-    } else if said.has_header() && said.skip.is_none() {
-        table.files.skip = titles::find(table, samples, found)?;
-    }
-    if let Some(lines) = table.files.skip.filter(|_| said.skip.is_none()) {
-        found.add("skip", lines as i64, format!("{} above the header", counted(lines, "line")));
+    if said.has_header() {
+        titles::find(table, samples, found)?;
     }
     if said.delimiter.is_none() {
         let delimiter = delimiter::find(table, samples);
@@ -33,7 +28,7 @@ pub(super) fn find(
         }
         table.files.delimiter = Some(delimiter);
     }
-    if table.files.trim.is_none() && start::has_blanks(table, samples) {
+    if table.files.trim.is_none() && has_blanks(table, samples) {
         table.files.trim = Some(true);
     }
     if table.files.trim != said.trim {
@@ -57,4 +52,35 @@ pub(super) fn find(
         found.words.push("rows end with a delimiter".to_owned());
     }
     Ok(())
+}
+
+/// Whether a blank stands before all values but those of the first field. Texts may begin with blanks of their own,
+/// or with a quote, so other columns decide it if there are any.
+fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
+    let mut values = 0;
+    // Without a plan nothing tells which columns are texts, but a value with a delimiter has begun with a quote.
+    let is_quoted = |value: &[u8]| {
+        schema.columns.is_empty() && value.contains(&schema.files.dialect().delimiter)
+    };
+    for sample in samples {
+        let Some((layout, records)) = sample.records(schema) else { continue };
+        let is_text = |column: usize| schema.columns[column].ty.ty == Type::Text;
+        let behind = layout.columns().iter().filter(|(field, _)| *field > 0);
+        let (texts, others): (Vec<_>, Vec<_>) = behind.partition(|(_, column)| is_text(*column));
+        let fields: Vec<_> = match (schema.columns.is_empty(), others.is_empty()) {
+            (true, _) => (1..layout.header().len()).collect(),
+            (_, true) => texts.into_iter().map(|(field, _)| field).collect(),
+            (_, false) => others.into_iter().map(|(field, _)| field).collect(),
+        };
+        for record in records.take(FIRST_RECORDS) {
+            let of_record = fields.iter().filter_map(|field| record.get(*field));
+            for value in of_record.filter(|value| !value.is_empty() && !is_quoted(value)) {
+                if value[0] != b' ' {
+                    return false;
+                }
+                values += 1;
+            }
+        }
+    }
+    values > 0
 }

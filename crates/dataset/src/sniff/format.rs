@@ -4,12 +4,13 @@ use cortado_engine::{Compression, Format, TableSchema};
 
 use crate::error::Unreadable;
 use crate::source::Source;
+use crate::tidy::Form;
 use crate::{ndjson, parquet};
 
 /// The format of a file, by its first bytes unless the table says it; `None` if the file is empty.
 ///
 /// # Errors
-/// What to do with JSON that is not one object on each line, and with a packed Parquet file.
+/// What to do with a packed Parquet file.
 pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>, Unreadable> {
     let (text, whole) = source.sample();
     if table.files.format.is_some() || table.files.says_csv() {
@@ -22,18 +23,7 @@ pub(super) fn of(source: &Source, table: &TableSchema) -> Result<Option<Format>,
             packed => Err(parquet::packed_again(packed.name())),
         };
     }
-    let start = text.trim_ascii_start();
-    if whole && start.is_empty() {
-        return Ok(None);
-    }
-    // A fence of Markdown is no header of CSV.
-    let fence = start.starts_with(b"```").then(|| memchr::memchr(b'\n', start)).flatten();
-    match ndjson::guess(ndjson::behind_comments(fence.map_or(text, |end| &start[end + 1..]))) {
-        ndjson::Guess::Lines => Ok(Some(Format::Ndjson)),
-        ndjson::Guess::Document => Err(Unreadable(
-            "this is JSON, but not one object on each line: convert it, for example with jq -c '.[]' \
-             if it is a list, and otherwise with jq -c ."
-                .to_owned())),
-        ndjson::Guess::Other => Ok(Some(Format::Csv)),
-    }
+    let is_json = source.kind.form == Form::Json || ndjson::is_json(text, &table.files);
+    let is_empty = whole && text.trim_ascii().is_empty();
+    Ok((!is_empty).then_some(if is_json { Format::Ndjson } else { Format::Csv }))
 }

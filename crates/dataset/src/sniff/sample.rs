@@ -6,16 +6,17 @@ use cortado_engine::csv::Records;
 use cortado_engine::sql::{Doubt, Doubted};
 use cortado_engine::{ColumnSchema, Layout, TableSchema};
 
-use crate::Error;
 use crate::prologue;
 
+/// Most records that show where a file's table begins.
+pub(super) const FIRST_RECORDS: usize = 100;
 /// Most records of a table that are looked at, its files taken together.
 const MOST_RECORDS: usize = 1_000;
 /// At least so many of each file are, if it has them.
 const LEAST_RECORDS: usize = 50;
 
-/// What stands for a missing value more often than it names a column.
-pub(crate) const GAPS: [&str; 9] = ["NA", "N/A", "#N/A", "NaN", "None", "NULL", "\\N", "-", "?"];
+/// The fields of a record.
+pub(crate) type Record<'t> = Vec<Cow<'t, [u8]>>;
 
 /// The start of a file's text, in the table's order of files.
 pub(crate) struct Sample {
@@ -71,6 +72,12 @@ pub(crate) fn shown(character: char) -> String {
     }
 }
 
+/// Whether a word stands for a missing value more often than it names a column.
+pub(crate) fn is_gap(word: &[u8]) -> bool {
+    let gaps = ["NA", "N/A", "#N/A", "NaN", "None", "NULL", "\\N", "-", "?"];
+    gaps.iter().any(|gap| gap.as_bytes().eq_ignore_ascii_case(word.trim_ascii()))
+}
+
 /// Whether a value is a year, a month such as `2024-01`, or a range such as `18-24`. Wide tables have them as names.
 pub(crate) fn is_period(value: &[u8]) -> bool {
     let is_short =
@@ -105,13 +112,27 @@ impl Sample {
         let (layout, rest) = self.body(table)?;
         Some((layout, Records::new(table.files.dialect(), rest, self.whole)))
     }
-}
 
-/// A value of a numeric column, and the file that has it.
-pub(crate) struct Value<'s> {
-    pub(crate) column: &'s ColumnSchema,
-    pub(crate) text: Cow<'s, [u8]>,
-    pub(crate) file: &'s str,
+    /// The numeric columns of a table, each with some of its values that are not null. The file is one of `all`.
+    pub(crate) fn numbers<'s>(
+        &'s self,
+        table: &'s TableSchema,
+        all: &[Self],
+    ) -> Vec<(&'s ColumnSchema, Record<'s>)> {
+        let Some((layout, records)) = self.records(table) else { return Vec::new() };
+        let (header, nulls) = (layout.header(), table.files.null.as_deref().unwrap_or_default());
+        let records = records.take(records_each(all)).filter(|record| record.len() == header.len());
+        let mut records = Vec::from_iter(records);
+        let numeric = |&(field, column): &(usize, usize)| {
+            let column = Some(&table.columns[column]).filter(|column| column.is_numeric())?;
+            let is_word = |text: &[u8]| {
+                nulls.iter().chain([&header[field]]).any(|word| word.as_bytes() == text)
+            };
+            let values = records.iter_mut().map(|record| std::mem::take(&mut record[field]));
+            Some((column, values.filter(|text| !text.is_empty() && !is_word(text)).collect()))
+        };
+        layout.columns().iter().filter_map(numeric).collect()
+    }
 }
 
 /// A number without the unit of its column.
@@ -126,51 +147,4 @@ pub(crate) fn without_unit<'t>(
     } else {
         text
     }
-}
-
-/// The values of the numeric columns that are not null.
-pub(crate) fn numbers<'s>(table: &'s TableSchema, samples: &'s [Sample]) -> Vec<Value<'s>> {
-    let mut values = Vec::new();
-    if !table.columns.iter().any(ColumnSchema::is_numeric) {
-        return values;
-    }
-    let nulls = table.files.null.as_deref().unwrap_or_default();
-    for sample in samples {
-        let Some((layout, records)) = sample.records(table) else { continue };
-        for mut record in records
-            .take(records_each(samples))
-            .filter(|record| record.len() == layout.header().len())
-        {
-            for (field, column) in layout.columns() {
-                let (text, column) = (std::mem::take(&mut record[*field]), &table.columns[*column]);
-                let is_no_number = text.is_empty()
-                    || nulls
-                        .iter()
-                        .chain([&layout.header()[*field]])
-                        .any(|word| word.as_bytes() == &text[..]);
-                if column.is_numeric() && !is_no_number {
-                    values.push(Value {
-                        column,
-                        text: without_unit(text, column, table),
-                        file: &sample.name,
-                    });
-                }
-            }
-        }
-    }
-    values
-}
-
-/// The error that two readings of a table's files are possible.
-pub(crate) fn ambiguous(
-    schema: &TableSchema,
-    file: &str,
-    readings: [String; 2],
-    keys: &str,
-) -> Error {
-    let [one, other] = readings;
-    Error::BadInput(format!(
-        "table {}: {file} can be read in two ways: {one}, or {other}; say which in the plan: {keys}",
-        schema.name
-    ))
 }

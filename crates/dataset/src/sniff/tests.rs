@@ -82,36 +82,35 @@ fn lines_above_the_header_and_blanks_around_values_are_found() {
     ] {
         assert_eq!(options("", &[text]), expected, "{text}");
     }
-    // What the plan says holds, and files with headers on other lines are not guessed at.
     assert_eq!(options("trim = false", &["k,v\na, 1\n"]), "");
-    assert_eq!(options("", &["t\nk,v\na,1\n", "k,v\na,1\n"]), "");
+    assert_eq!(options("", &["x, \"k\", \"v\"\n1, \"a\", 1\n"]), "trim = true");
 }
 
 #[test]
-fn two_readings_are_an_error_that_names_both() {
-    for (text, one, other) in [
-        (
-            "k;v\na;1,500\na;2,250\n",
-            "1,500 with ',' before decimals",
-            "1,500 with ',' between thousands",
-        ),
-        (
-            "k;v\na;1.500\na;2.250\n",
-            "1.500 with '.' before decimals",
-            "1.500 with '.' between thousands",
-        ),
-        ("k\tv\na\t1,5\na\t2.5\n", "'.' before decimals", "as no number"),
-        ("k,v;x\tk;v,x\na;b,c\n", "", ""),
+fn rows_above_the_header_are_no_titles() {
+    assert_eq!(options("", &["account,holder,from\n7788,Acme,2025\n\nk,v\na,1\n"]), "skip = 2");
+    for (files, told) in [
+        (&["t\nk,v\na,1\n", "k,v\na,1\n"][..], "0.csv seems to have 1 line above its header"),
+        (&["a,1\nk,v\nz,2\n"], "0.csv, line 2: this line looks like a header"),
+        (&["v,zone\n40,eu\n\nk,v,zone\na,1,eu\n"], "--read skip=3 reads from there"),
     ] {
-        let error = match found("", &[text]) {
-            Err(error) => error,
-            // If no delimiter fits the header, the missing column is reported elsewhere.
-            Ok(_) if one.is_empty() => continue,
-            Ok(sniffed) => panic!("{text}: {sniffed:?}"),
-        };
-        let message = error.to_string();
-        assert!(message.contains(one) && message.contains(other), "{message}");
-        assert!(message.contains("0.csv") && message.contains("in the plan"), "{message}");
+        let error = found("", files).unwrap_err().to_string();
+        assert!(error.contains(told), "{error}");
+    }
+}
+
+#[test]
+fn two_readings_are_an_error_that_names_the_option() {
+    const DOUBT: &str = "may have decimals or thousands; say --read decimal_separator=.";
+    for (files, told) in [
+        (&["k;v\na;1,500\na;2,250\n"][..], DOUBT),
+        (&["k;v\na;1.500\na;2.250\n"], DOUBT),
+        (&["k,v\na,640\nb,8.250\n"], DOUBT),
+        (&["k,v\na,\"4,75\"\n", "k,v\na,\"1,250\"\n"], DOUBT),
+        (&["k,v\na,\"1.100,25\"\n", "k,v\na,1.375\n"], "1.csv: column 'v' has other separators"),
+    ] {
+        let error = found("", files).unwrap_err().to_string();
+        assert!(error.contains(told), "{error}");
     }
     let error = found("header = false", &["a;1,5\nb;2,5\n"]);
     let message = error.unwrap_err().to_string();

@@ -5,8 +5,7 @@ use std::borrow::Cow;
 use cortado_engine::csv::Records;
 use cortado_engine::{Layout, TableSchema};
 
-use super::sample::{Sample, without_unit};
-use super::start::MOST_RECORDS;
+use super::sample::{FIRST_RECORDS, Record, Sample, without_unit};
 use crate::footer::start_of_last;
 use crate::listing::some_of;
 
@@ -35,8 +34,6 @@ const LABELS: [&str; 22] = [
     "总计",
     "合計",
 ];
-
-type Record<'t> = Vec<Cow<'t, [u8]>>;
 
 /// The doubt about such a row in a table's files, unless the table says `footer`.
 pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Option<String> {
@@ -90,7 +87,7 @@ fn earlier_total(table: &TableSchema, sample: &Sample) -> Option<String> {
                 || sums(&records[**at + 1..to], true)
                 || *place == 0 && sums(&others, sample.whole || **at > 0))
     };
-    if let Some((_, at)) = labelled.iter().enumerate().take(MOST_RECORDS).find(is_total) {
+    if let Some((_, at)) = labelled.iter().enumerate().take(FIRST_RECORDS).find(is_total) {
         return label(&records[*at]);
     }
     // Without a label, small numbers add up by chance.

@@ -9,14 +9,14 @@ use cortado_protocol::limits::RECORD_BYTES;
 use crate::error::invalid;
 
 /// Whether a text begins like such a log, and the options do not say how else to read it.
-pub(crate) fn begins(text: &[u8], options: &FileOptions) -> bool {
+pub(super) fn begins(text: &[u8], options: &FileOptions) -> bool {
     let is_open = options.comment.is_none()
         && options.skip.is_none()
         && options.has_header()
         && options.delimiter.is_none_or(|delimiter| delimiter == b'\t');
     let mut directives =
         text.split(|byte| *byte == b'\n').take_while(|line| line.starts_with(b"#"));
-    is_open && !options.conversion.is_first() && directives.any(|line| names_in(line).is_some())
+    is_open && directives.any(|line| names_in(line).is_some())
 }
 
 /// The header that a line has, if it is the directive for that.

@@ -1,77 +1,99 @@
-//! Ends a line between two objects of JSON. Delivery services write them without anything between them.
-//!
-//! Within an object or an array, a comma stands between any two objects. So `}{` outside of strings is always such a place.
+//! JSON in any layout, as one object on each line. Where the input has room for that, an object keeps its line's number.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, Read};
+
+use cortado_json::splitter::{Limits, Sink, Splitter, UNCLOSED, one_line};
+
+use crate::error::invalid;
+use crate::ndjson::LINE_BYTES;
 
 /// Bytes that are read at once.
-const CHUNK_BYTES: usize = 64 << 10;
-
-/// Where the next byte of a line stands.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
-    Outside,
-    BehindObject,
-    InString,
-    BehindBackslash,
-}
+const CHUNK_BYTES: u64 = 64 << 10;
 
 pub(super) struct OnLines<R> {
-    text: BufReader<R>,
-    place: Place,
+    /// `None` at its end.
+    text: Option<R>,
+    splitter: Splitter,
+    lines: Lines,
 }
 
-impl<R: Read> OnLines<R> {
+#[derive(Default)]
+struct Lines {
+    /// They are not read yet from `at` on.
+    text: Vec<u8>,
+    at: usize,
+    count: u64,
+    has_unclosed_array: bool,
+}
+
+impl<R> OnLines<R> {
     pub(super) fn new(text: R) -> Self {
-        Self { text: BufReader::with_capacity(CHUNK_BYTES, text), place: Place::Outside }
+        let limits =
+            Limits { line_bytes: LINE_BYTES, object_bytes: LINE_BYTES, has_wrappers: false };
+        Self { text: Some(text), splitter: Splitter::new(limits), lines: Lines::default() }
+    }
+}
+
+impl Lines {
+    fn put(&mut self, number: u64, line: &[u8]) {
+        let blank = number.saturating_sub(self.count + 1);
+        self.text.resize(self.text.len() + blank as usize, b'\n');
+        self.text.extend_from_slice(line);
+        self.text.push(b'\n');
+        self.count += blank + 1;
+    }
+}
+
+impl Sink for Lines {
+    /// Within an object, a comma or a bracket follows each `}`. Braces in strings may send it the slow way.
+    fn take_if_object(&mut self, number: u64, line: &[u8]) -> bool {
+        let (text, mut depth) = (line.trim_ascii_end(), 0);
+        let end = memchr::memchr2_iter(b'{', b'}', text).find(|at| {
+            depth += if text[*at] == b'{' { 1 } else { -1 };
+            depth == 0 || text[*at] == b'}' && !matches!(text.get(at + 1), Some(b',' | b'}' | b']'))
+        });
+        let is_object = depth == 0 && end == text.len().checked_sub(1);
+        if is_object {
+            self.put(number, line);
+        }
+        is_object
+    }
+
+    fn object(&mut self, number: u64, text: &[u8]) {
+        self.put(number, &one_line(text, LINE_BYTES));
+    }
+
+    fn other(&mut self, number: u64, line: &[u8], _: bool) {
+        self.has_unclosed_array |= line == UNCLOSED;
+        if line.iter().filter(|byte| !byte.is_ascii_whitespace()).ne(b"[]") {
+            // The cut may be within a character.
+            let end = line.utf8_chunks().next().filter(|_| line.len() > LINE_BYTES);
+            self.put(number, end.map_or(line, |chunk| chunk.valid().as_bytes()));
+        }
     }
 }
 
 impl<R: Read> Read for OnLines<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.place == Place::BehindObject
-            && let (Some(b'{'), Some(first)) = (self.text.fill_buf()?.first(), buffer.first_mut())
-        {
-            (*first, self.place) = (b'\n', Place::Outside);
-            return Ok(1);
-        }
-        let text = self.text.fill_buf()?;
-        let text = &text[..text.len().min(buffer.len())];
-        let len = before_next_object(text, &mut self.place);
-        buffer[..len].copy_from_slice(&text[..len]);
-        self.text.consume(len);
-        Ok(len)
-    }
-}
-
-/// The length of a text up to the first object that follows another one on its line. Moves `place` there.
-fn before_next_object(text: &[u8], place: &mut Place) -> usize {
-    let mut at = 0;
-    while at < text.len() {
-        let rest = &text[at..];
-        // Nearly all lines have nothing that looks like it.
-        let first = memchr::memchr2_iter(b'}', b'\n', rest).find(|found| {
-            rest[*found] == b'\n' || matches!(rest.get(found + 1), Some(b'{' | b' ' | b'\t'))
-        });
-        if let Some(end) = first.filter(|end| rest[*end] == b'\n' && *place != Place::BehindObject)
-        {
-            (at, *place) = (at + end + 1, Place::Outside);
-            continue;
-        }
-        for byte in rest {
-            *place = match (*place, byte) {
-                (Place::BehindObject, b'{') => return at,
-                (_, b'\n') | (Place::InString, b'"') => Place::Outside,
-                (Place::InString, b'\\') => Place::BehindBackslash,
-                (Place::InString | Place::BehindBackslash, _) | (_, b'"') => Place::InString,
-                (Place::BehindObject, b' ' | b'\t') | (_, b'}') => Place::BehindObject,
-                _ => Place::Outside,
-            };
-            at += 1;
-            if *byte == b'\n' {
-                break;
+        let Self { text, splitter, lines } = self;
+        while let Some(source) = text.as_mut().filter(|_| lines.at == lines.text.len()) {
+            lines.text.clear();
+            lines.at = 0;
+            let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
+            if source.take(CHUNK_BYTES).read_to_end(&mut chunk)? > 0 {
+                splitter.push(&chunk, lines);
+            } else {
+                splitter.finish(lines);
+                *text = None;
             }
         }
+        if lines.has_unclosed_array || splitter.overflow().is_some() {
+            return Err(invalid(
+                "an array of JSON has no end: the file may be cut, so get it again",
+            ));
+        }
+        let len = (&lines.text[lines.at..]).read(buffer)?;
+        lines.at += len;
+        Ok(len)
     }
-    at
 }

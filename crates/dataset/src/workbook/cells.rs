@@ -6,7 +6,8 @@
 use std::borrow::Cow;
 
 use calamine::{DataRef, ExcelDateTime};
-use cortado_engine::{ColumnSchema, Conversion, Type};
+use cortado_engine::{ColumnSchema, FileOptions, Type};
+use cortado_protocol::Rules;
 
 /// Significant digits that spreadsheets show at most.
 const DIGITS: usize = 15;
@@ -17,7 +18,7 @@ pub(super) fn text<'v>(
     value: &'v DataRef<'_>,
     (format, point): (&str, char),
     column: Option<&ColumnSchema>,
-    conversion: Conversion,
+    options: &FileOptions,
 ) -> Option<Cow<'v, str>> {
     let ty = column.map(|column| column.ty.ty);
     Some(match value {
@@ -34,12 +35,15 @@ pub(super) fn text<'v>(
         DataRef::Int(value) => value.to_string().into(),
         DataRef::Float(value) => {
             let mut codes = codes(format);
-            if conversion >= Conversion::V3 && codes.contains('%') {
+            // A plan has to say which of both it means.
+            let is_plain =
+                |own: &ColumnSchema| options.units.contains(&(own.name.clone(), String::new()));
+            if codes.contains('%') && options.rules >= Rules::V4 && column.is_none_or(is_plain) {
                 codes.clear();
             }
             number(*value, &codes, ty).replace('.', point.encode_utf8(&mut [0; 4])).into()
         }
-        DataRef::DateTime(value) => time(value, &codes(format), ty, conversion).into(),
+        DataRef::DateTime(value) => time(value, &codes(format), ty, options.tidies()).into(),
     })
 }
 
@@ -92,7 +96,7 @@ fn number(value: f64, codes: &str, ty: Option<Type>) -> String {
     digits + sign
 }
 
-fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>, conversion: Conversion) -> String {
+fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>, keeps_time: bool) -> String {
     let (shows_day, shows_time) = (codes.contains(['y', 'd']), codes.contains(['h', 's']));
     let millis = (value.as_f64() * MILLIS_PER_DAY).round() as i64;
     if value.is_duration() || (!shows_day && shows_time && value.as_f64() < 1.0) {
@@ -108,7 +112,7 @@ fn time(value: &ExcelDateTime, codes: &str, ty: Option<Type>, conversion: Conver
     let is_date = match ty {
         Some(Type::Date) => millis == 0 || !shows_time,
         Some(Type::Timestamp) => false,
-        _ => !shows_time && (millis == 0 || conversion.is_first()),
+        _ => !shows_time && (millis == 0 || !keeps_time),
     };
     if is_date { date } else { format!("{date} {}", clock(millis)) }
 }
@@ -159,19 +163,19 @@ mod tests {
             (-3.0, false, "mm-dd-yy", Type::Date, "-3"),
         ] {
             let value = ExcelDateTime::new(value, ExcelDateTimeType::DateTime, is_1904);
-            assert_eq!(time(&value, &codes(format), Some(ty), Conversion::V1), expected);
+            assert_eq!(time(&value, &codes(format), Some(ty), false), expected);
         }
     }
 
     #[test]
     fn a_cell_without_a_type_keeps_the_time_that_its_format_hides() {
-        for (value, conversion, expected) in [
-            (45_306.75, Conversion::V1, "2024-01-15"),
-            (45_306.75, Conversion::V2, "2024-01-15 18:00:00"),
-            (45_306.0, Conversion::V2, "2024-01-15"),
+        for (value, keeps_time, expected) in [
+            (45_306.75, false, "2024-01-15"),
+            (45_306.75, true, "2024-01-15 18:00:00"),
+            (45_306.0, true, "2024-01-15"),
         ] {
             let value = ExcelDateTime::new(value, ExcelDateTimeType::DateTime, false);
-            assert_eq!(time(&value, "yyyy-mm-dd", None, conversion), expected);
+            assert_eq!(time(&value, "yyyy-mm-dd", None, keeps_time), expected);
         }
     }
 }

@@ -52,7 +52,12 @@ fn a_sheet_is_read_like_its_csv() {
     data("sales.xlsx").with(columns).fails(
         "several sheets have data: Sales, Formulas; say which in the plan: sheet = \"Sales\"",
     );
-    data("sales.xlsx").with(columns).saying("sheet = 'Sales'\nfooter = 1").gives(
+    let sales = |columns, units: &str| {
+        data("sales.xlsx").with(columns).saying(&format!("sheet = 'Sales'\nfooter = 1\n{units}"))
+    };
+    sales(columns, "").fails("units = { share = \"%\" } to read 7% as 7");
+    sales("share = 'decimal(3)'", "units = { share = '' }").gives("0.070|0.125", 0, "");
+    sales(columns, "units = { share = '%' }").gives(
         "00501,2024-01-15,2024-01-15 10:30:00,0.30,7.0|\"a, \"\"b\"\"\",2024-02-29,,3.33,12.5",
         0,
         "read as Excel: t: sheet 'Sales', 1 line above the header",

@@ -4,13 +4,13 @@ use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use cortado_dataset::{Discovered, Error, discover};
+use cortado_dataset::{Depth, Discovered, Error, discover};
 
 fn of(files: &[(&str, &str)], pattern: &str, types: &[(&str, &str)]) -> Result<Discovered, Error> {
     let root = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, text)| fs::write(root.path().join(name), text).unwrap());
     let types: Vec<_> = types.iter().map(|(name, ty)| ((*name).into(), (*ty).into())).collect();
-    discover(root.path(), pattern, &toml::Table::new(), &types)
+    discover(root.path(), pattern, &toml::Table::new(), &types, Depth::Sample)
 }
 
 fn of_csv(text: &str) -> Discovered {
@@ -133,7 +133,8 @@ fn keys_of_nested_objects_are_paths() {
 #[test]
 fn parquet_files_declare_their_types() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/parquet");
-    let found = discover(&root, "snappy-1.parquet", &toml::Table::new(), &[]).unwrap();
+    let found =
+        discover(&root, "snappy-1.parquet", &toml::Table::new(), &[], Depth::Sample).unwrap();
     assert!(columns(&found).contains("k text") && found.table.rows > 0, "{found:?}");
 }
 

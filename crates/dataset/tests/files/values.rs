@@ -42,7 +42,9 @@ fn only_the_noise_of_a_float_is_rounded_away() {
 fn a_whole_number_with_three_zeros_is_in_doubt_until_something_decides() {
     let ints = "k = 'text', v = 'int'";
     for delimiter in [",", ";", "\t", "|"] {
-        Case::file("k,v\na,1.000\nb,900\n".replace(',', delimiter)).with(ints).fails("two ways");
+        Case::file("k,v\na,1.000\nb,900\n".replace(',', delimiter))
+            .with(ints)
+            .fails("decimals or thousands");
     }
     Case::file("k,v\na,1.000\nb,2.500\n").with(ints).gives(
         "a,1000|b,2500",

@@ -1,14 +1,12 @@
 //! Fails a new statement whose result depends on something that its files leave open.
 
-use std::collections::BTreeSet;
-
 use cortado_formats::schema::{Doubt, Doubted};
+use cortado_sql::binder::Use;
 use cortado_sql::{Catalog, SqlError, Unprepared, Work};
 use cortado_types::SqlState;
 
 use super::compiled::Planned;
-
-type Outcome = Result<(Planned, Catalog), Unprepared>;
+use super::file_types::Outcome;
 
 /// The outcome of planning some work, unless a doubt spoils or explains it.
 pub(super) fn check(work: &Work, catalog: &Catalog, outcome: Outcome) -> Outcome {
@@ -57,23 +55,22 @@ fn spoils(
     };
     let found = &compiled.found;
     // The column that it goes into may have said how it is read.
-    let is_open = |name: &String, decided: &BTreeSet<(String, usize)>| {
+    let is_open = |name: &String, harmless: Use| {
         place(name).is_some_and(|at| {
-            let is_in = |columns: &BTreeSet<_>| columns.contains(&(pattern.clone(), at));
             guessed.columns.get(at) == files.columns.get(at)
-                && !is_in(&found.as_texts)
-                && !is_in(decided)
+                && found.uses.get(&(pattern.clone(), at)).is_none_or(|used| *used > harmless)
         })
     };
     match &doubt.about {
         Doubted::Rows => own().next().is_some(),
+        Doubted::Nulls => found.with_null_rows.contains(pattern),
         Doubted::Header => {
             own().next().is_some() && (found.has_wildcard || read().next().is_none())
         }
         Doubted::Wildcard => own().next().is_some() && found.has_wildcard,
-        Doubted::Column(name) => is_open(name, &found.as_texts),
-        Doubted::Words(name) => is_open(name, &found.as_tried),
-        Doubted::Strings(name) => is_open(name, &found.as_cast),
+        Doubted::Column(name) => is_open(name, Use::Characters),
+        Doubted::Words(name) => is_open(name, Use::Tried),
+        Doubted::Strings(name) => is_open(name, Use::Cast),
         Doubted::Integers(name) => {
             place(name).is_some_and(|at| found.as_integers.contains(&(pattern.clone(), at)))
         }
@@ -104,6 +101,6 @@ fn explains(doubt: &Doubt, work: &Work, code: SqlState) -> bool {
             .contains(&code)
                 && work.queries().iter().any(|(_, query)| names(query.text.to_lowercase()))
         }
-        Doubted::Integers(_) | Doubted::Renamed(..) => false,
+        Doubted::Nulls | Doubted::Integers(_) | Doubted::Renamed(..) => false,
     }
 }

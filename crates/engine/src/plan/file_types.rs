@@ -11,7 +11,7 @@ use cortado_types::{SqlState, Type};
 use super::compiled::Planned;
 use super::file_times;
 
-type Outcome = Result<(Planned, Catalog), Unprepared>;
+pub(super) type Outcome = Result<(Planned, Catalog), Unprepared>;
 
 pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> Outcome {
     let outcome = plan(catalog);

@@ -80,9 +80,6 @@ pub(crate) fn write_file(random: &mut Random, header: &str, rows: &[Vec<String>]
         return out;
     }
     let end: &[u8] = if random.chance(30) { b"\r\n" } else { b"\n" };
-    if random.chance(30) {
-        out.extend_from_slice(b"\xef\xbb\xbf");
-    }
     out.extend_from_slice(header.as_bytes());
     out.extend_from_slice(end);
     let quotes = random.chance(50);

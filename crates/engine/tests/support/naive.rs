@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 /// The data records of a file by column name; `None` for records with another number of fields.
 pub(crate) fn read(file: &[u8]) -> Vec<Option<BTreeMap<String, String>>> {
     let text = std::str::from_utf8(file).unwrap();
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut records: Vec<Vec<String>> = Vec::new();
     let mut record = vec![String::new()];
     let mut quoted_record = false;

@@ -283,7 +283,14 @@ fn a_view_keeps_the_revision_of_its_dialect() {
         (of(Dialect::Postgres02), "acme,00:00:01.7"),
         (of(Dialect::Postgres03), "acme,00:00:02"),
         (of(Dialect::Postgres), "acme,00:00:02"),
-        (Settings { zone: Some("Asia/Tokyo".to_owned()), ..Settings::INITIAL }, "acme,00:00:02"),
+        (
+            Settings {
+                zone: Some("Asia/Tokyo".to_owned()),
+                dialect: cortado_engine::sql::Dialect::Postgres,
+                refuses_division: true,
+            },
+            "acme,00:00:02",
+        ),
     ] {
         let draft =
             Draft::new(&Query::new(&query), &Catalog { settings: settings.clone(), ..catalog() });

@@ -5,8 +5,6 @@ use cortado_protocol::limits::RECORD_BYTES;
 use super::Dialect;
 use super::scan::{Scan, scan_record};
 
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// The outcome of reading the first bytes of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HeaderRead {
@@ -39,8 +37,8 @@ pub enum HeaderReadError {
     NotUtf8,
 }
 
-/// Reads the header from the first bytes of a file. `eof` says that the file ends with them. A
-/// byte-order mark and blank lines before the header are skipped.
+/// Reads the header from the first bytes of a text. `eof` says that the text ends with them. Blank
+/// lines before the header are skipped.
 ///
 /// # Errors
 /// If the bytes can't begin with a header line, whatever follows.
@@ -62,10 +60,7 @@ pub fn read_header_in(
         (_, true) => Err(HeaderReadError::TooLong),
         _ => Ok(HeaderRead::NeedMore),
     };
-    if !eof && buffer.len() < BYTE_ORDER_MARK.len() {
-        return Ok(HeaderRead::NeedMore);
-    }
-    let mut start = if buffer.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+    let mut start = 0;
     loop {
         let mut spans = Vec::new();
         let mut scan = scan_record(buffer, start, dialect, |field| spans.push(field));

@@ -86,6 +86,9 @@ impl<'a> NoData<'a> {
     /// Why the record that starts there is no data, if it is none.
     fn why(&self, start: u32) -> Option<Problem> {
         let rest = &self.payload[start as usize..];
+        if matches!(rest, [b'\n', ..] | [b'\r', b'\n', ..]) {
+            return None;
+        }
         // The header of a joined file may bring its byte-order mark along.
         let line = |rest: &'a [u8]| &rest[..self.dialect.next_line(rest, 0).unwrap_or(rest.len())];
         let rest = rest.strip_prefix(BOM).map_or(rest, line);

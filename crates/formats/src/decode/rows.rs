@@ -24,6 +24,8 @@ fn is_too_long(payload: &[u8], dialect: &Dialect) -> bool {
 pub(super) struct RowSpans<'p> {
     layout: &'p Layout,
     dialect: Dialect,
+    /// Whether a blank line is a row.
+    keeps_blank: bool,
     pub(super) starts: Vec<u32>,
     /// A column of spans for each needed field.
     pub(super) spans: Vec<Vec<Span>>,
@@ -36,6 +38,7 @@ impl<'p> RowSpans<'p> {
         Self {
             layout,
             dialect,
+            keeps_blank: false,
             starts: Vec::with_capacity(expected_rows),
             spans: layout.wanted.iter().map(|_| Vec::with_capacity(expected_rows)).collect(),
             problems: Vec::new(),
@@ -45,11 +48,12 @@ impl<'p> RowSpans<'p> {
     /// Finds the rows. The contents of fields with escapes go to `side`.
     pub(super) fn find(
         layout: &'p Layout,
-        dialect: Dialect,
+        (dialect, has_null_lines): (Dialect, bool),
         payload: &[u8],
         side: &mut Vec<u8>,
     ) -> Self {
-        let mut rows = Self::new(layout, dialect, payload.len());
+        let keeps_blank = has_null_lines && layout.fields == 1;
+        let mut rows = Self { keeps_blank, ..Self::new(layout, dialect, payload.len()) };
         if is_too_long(payload, &dialect) {
             rows.reject(0, Problem::TooLong);
         } else if dialect.is_plain(payload) {
@@ -140,7 +144,7 @@ impl<'p> RowSpans<'p> {
             _ => separators[field - 1] + 1,
         };
         let cut = u32::from(end > from(separators.len() - 1) && payload[end as usize - 1] == b'\r');
-        let blank = separators.len() == 1 && end - cut == start;
+        let blank = separators.len() == 1 && end - cut == start && !self.keeps_blank;
         if blank || self.dialect.is_comment(payload.get(start as usize)) {
             return end + 1;
         }
@@ -190,7 +194,7 @@ impl<'p> RowSpans<'p> {
             };
             if scan == Scan::Open {
                 self.reject(record, Problem::Unclosed);
-            } else if !blank {
+            } else if !blank || self.keeps_blank && !fields.is_empty() {
                 self.record(payload, record..end, fields.len(), |field| fields[field]);
             }
             record = next;

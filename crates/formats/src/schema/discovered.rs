@@ -52,6 +52,8 @@ pub struct Doubt {
 pub enum Doubted {
     /// Every statement: it is open which lines are rows.
     Rows,
+    /// A statement to which rows of nulls matter, as they do to all but sums, counts and extremes of a column.
+    Nulls,
     /// A statement that names no column. One that does has confirmed the header.
     Header,
     /// A statement that takes all columns, since one of them can't be read.

@@ -134,14 +134,12 @@ impl Compression {
     serde::Deserialize,
 )]
 pub enum Conversion {
-    /// That of TOML plans, and of plans of SQL that name no other.
+    /// That of plans that name no other.
     #[default]
     V1,
     /// It drops byte-order marks at the starts of lines, ends a line between objects of JSON, and reads W3C logs. A cell
     /// keeps the time that its format hides.
     V2,
-    /// A cell that shows a percentage gives the number that it holds.
-    V3,
 }
 
 impl Conversion {
@@ -246,6 +244,19 @@ impl FileOptions {
     #[must_use]
     pub fn checks_csv(&self) -> bool {
         self.rules.checks_files() && !self.is_converted()
+    }
+
+    /// Whether the client makes [`Conversion::V2`], as it does for all jobs from rules 4 on.
+    #[must_use]
+    pub fn tidies(&self) -> bool {
+        self.rules >= Rules::V4 || !self.conversion.is_first()
+    }
+
+    /// Whether a blank line is a null in a file of one column. For SQL it is, if the empty text is said to be null.
+    #[must_use]
+    pub fn has_null_lines(&self) -> bool {
+        let is_said = self.null.iter().flatten().any(String::is_empty);
+        is_said && self.is_discovered() && !self.is_converted() && self.rules >= Rules::V4
     }
 
     /// Whether anything is said that has a meaning only in files of CSV.

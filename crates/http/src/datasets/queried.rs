@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use cortado_dataset::{Discovered, Survey};
+use cortado_dataset::{Depth, Discovered};
 use cortado_engine::sql::Prepared;
 use cortado_protocol::JobId;
 use cortado_protocol::job::TableFiles;
@@ -114,10 +114,10 @@ impl Finder for Queried {
         pattern: String,
         options: toml::Table,
         types: Vec<(String, String)>,
-        survey: Survey,
+        depth: Depth,
     ) -> Reply<'_, Discovered> {
         let options = options.to_string();
-        self.find(Question::Columns { folder, pattern, options, types, survey })
+        self.find(Question::Columns { folder, pattern, options, types, depth })
     }
 
     fn scan(&self, folder: PathBuf, prepared: Prepared) -> Reply<'_, Vec<TableFiles>> {

@@ -14,7 +14,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_dataset::{Survey, TableReader, scan, sniff};
+use cortado_dataset::{Depth, TableReader, scan, sniff};
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::Rules;
 use cortado_protocol::frame::{self, PREFIX_BYTES};
@@ -59,7 +59,7 @@ pub(super) enum Question {
         /// Names of columns with their types.
         types: Vec<(String, String)>,
         /// How much of the files is read.
-        survey: Survey,
+        depth: Depth,
     },
     /// The [`TableFiles`] of each table of a plan that leaves no option open.
     Tables {
@@ -272,9 +272,9 @@ pub fn read_dataset() -> io::Result<()> {
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
     let last = match question {
         Question::Files { folder, plan, rules } => tell_found(files(&folder, &plan, rules)),
-        Question::Columns { folder, pattern, options, types, survey } => {
+        Question::Columns { folder, pattern, options, types, depth } => {
             let options = options.parse().map_err(io::Error::other)?;
-            let found = survey.discover(&folder, &pattern, &options, &types);
+            let found = cortado_dataset::discover(&folder, &pattern, &options, &types, depth);
             tell_found(found.map_err(|error| failed(&folder, &error)))
         }
         Question::Tables { folder, plan } => {

@@ -97,6 +97,41 @@ fn one_file_is_no_evidence_for_another() {
 }
 
 #[test]
+fn one_file_of_json_is_no_evidence_for_another() {
+    let two = |day: &str| {
+        let other = format!("{{\"v\":\"{day}\"}}\n");
+        Bench::with(&[("a.json", "{\"v\":\"31/01/2025\"}\n"), ("b.json", &other)])
+    };
+    let latest = "SELECT max(v) FROM '*.json'";
+    two("04/01/2025").fails(latest, &["b.json, line 1", "more than one order"]);
+    two("14/02/2025").expect(latest, "2025-02-14", None);
+}
+
+#[test]
+fn blank_lines_of_one_column_fail_only_statements_to_which_nulls_matter() {
+    let list = || one("v\n1\n\n\"2\"\r\n\r\n");
+    list().expect("SELECT sum(v), count(v), max(v) FROM 'a.csv' WHERE v > 0", "3,2,2", None);
+    let counts = "SELECT count(*), sum(v) FROM 'a.csv'";
+    for query in [counts, "FROM 'a.csv'", "SELECT avg(coalesce(v, 0)) FROM 'a.csv'"] {
+        list().fails(query, &["a.csv has one column", r#"--read 'null=[""]'"#]);
+    }
+    list().reading("null", vec![""]).expect(counts, "4,3", None);
+    list().reading("null", Vec::<&str>::new()).expect(counts, "2,3", None);
+    one("v\n\"a\n\nb\"\n").expect("SELECT count(*) FROM 'a.csv'", "1", None);
+}
+
+#[test]
+fn a_duration_of_parquet_is_no_bare_number() {
+    let data = concat!(env!("CARGO_MANIFEST_DIR"), "/../dataset/tests/data/parquet");
+    let sum = |column, files| format!("SELECT sum({column}) FROM '{data}/took-{files}.parquet'");
+    let typed = || Bench::with(&[]).typing("took", "bigint");
+    Bench::with(&[]).fails(&sum("took", "us"), &["'took=bigint'", "numbers of microseconds"]);
+    Bench::with(&[]).expect(&sum("n", "*"), "2", None);
+    typed().expect(&sum("took", "ms"), "1500", None);
+    typed().fails(&sum("took", "*"), &["in microseconds and in milliseconds"]);
+}
+
+#[test]
 fn lines_that_may_be_no_rows_fail_every_statement() {
     let count = "SELECT count(*) FROM 'a.csv'";
     for (text, cause, (key, value), rows) in [
@@ -129,7 +164,7 @@ fn a_footer_is_not_advised_if_a_file_has_none() {
 
 #[test]
 fn a_cast_or_a_declared_column_says_that_strings_are_numbers() {
-    let bench = Bench::with(&[("a.json", "{\"v\":\"10.5\"}\n{\"v\":\"9.25\"}\n")]);
+    let bench = Bench::with(&[("a.json", "{\"v\":\"10.5\"}\n{\"v\":\"9.250\"}\n")]);
     bench.fails("SELECT max(v) FROM 'a.json'", &["column 'v'", "--types 'v=decimal'"]);
     bench.expect("SELECT max(v::decimal(9, 2)) FROM 'a.json'", "10.50", None);
     let load =

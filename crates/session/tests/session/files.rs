@@ -101,7 +101,7 @@ fn small_files_are_read_as_they_are_meant() {
         ("a@example.com\nb@example.com\n", "count(*)", "2", None),
         ("k,v\na,9.50\nb,NULL\n", "sum(nullif(v, 'NULL')::decimal(9, 2))", "9.50", None),
         ("k,v\na,2024-01-31\nb,2/28/2024\n", "count_if(v LIKE '%/%')", "1", None),
-        ("v\nw\n\nx\n", "count(*)", "2", Some("blank lines")),
+        ("{\n \"v\": 2\n}\n{\n \"v\": 4\n}\n", "sum(v)", "6", None),
         (
             "a,b\n0.30000000000000004,0.010000000000000002\n120.5,40\n",
             "round(sum(a * b), 3)",

@@ -23,16 +23,14 @@ pub struct Findings {
     pub retyped: Vec<Retyped>,
     /// The columns of files that go into a stream's columns with a format or a zone.
     pub times: Vec<FileTimes>,
-    /// By pattern and place, the columns of files of which the queries take only the characters.
-    pub as_texts: BTreeSet<(String, usize)>,
-    /// These, and those of which they also try casts.
-    pub as_tried: BTreeSet<(String, usize)>,
-    /// These, and those that they cast in any way, or put into columns of numbers as they are.
-    pub as_cast: BTreeSet<(String, usize)>,
+    /// By pattern and place, the most that the queries need of some columns of files.
+    pub uses: BTreeMap<(String, usize), Use>,
     /// The columns of decimals that they only cast to texts.
     pub as_spelled: BTreeSet<(String, usize)>,
     /// Those that go into columns of integers as they are.
     pub as_integers: BTreeSet<(String, usize)>,
+    /// The patterns in which a row of nulls may change a result.
+    pub with_null_rows: BTreeSet<String>,
     /// The patterns with several currencies whose amounts a query adds up.
     pub summed: BTreeSet<String>,
     /// The time of its [context](crate::Catalog::context).
@@ -41,6 +39,28 @@ pub struct Findings {
     pub digits: BTreeMap<usize, u8>,
     /// Where the views that the query names have the names of their sources.
     pub mentions: Vec<Mention>,
+}
+
+impl Findings {
+    /// Notes that the queries need no more than this of some columns.
+    pub(super) fn note(&mut self, columns: impl IntoIterator<Item = (String, usize)>, most: Use) {
+        for column in columns {
+            self.uses.entry(column).and_modify(|known| *known = most.min(*known)).or_insert(most);
+        }
+    }
+}
+
+/// What queries need of a column of files, from the least to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Use {
+    /// Its characters.
+    Characters,
+    /// A cast that makes misfits null.
+    Tried,
+    /// Any cast, or a column of numbers that gets it.
+    Cast,
+    /// Its values in the guessed type.
+    Value,
 }
 
 /// A name in `FROM`.

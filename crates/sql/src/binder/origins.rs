@@ -1,15 +1,15 @@
 //! Finds the columns of files that go into a table or a stream as they are. The declared type then wins over the guessed one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use cortado_expr::{AggregateKind, Declared, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation, StoredColumn};
-use cortado_types::{Choice, Type};
+use cortado_types::Type;
 use sqlparser::tokenizer::Span;
 
 use super::Binder;
 use super::error::{Binding, wrong};
-use super::findings::{FileTimes, Loss, Retyped};
+use super::findings::{FileTimes, Loss, Retyped, Use};
 use super::scope::{Column, Rows};
 use crate::spec::StreamTarget;
 
@@ -129,107 +129,6 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes the columns of files that the queries only take apart as texts, or only cast to texts.
-    pub(super) fn note_texts(&mut self) {
-        use Function::{Cast, Concat, Like, ReadTime, Regex, Scalar, Substring, Trim};
-        if self.catalog.remarks.is_empty() {
-            return;
-        }
-        let parses = |op: &Op| {
-            matches!(
-                op,
-                Op::Call(
-                    Concat | ReadTime | Regex(_) | Like(_) | Substring | Trim(_) | Scalar(_),
-                    _
-                )
-            )
-        };
-        let of_type = |columns: BTreeMap<(String, usize), Type>, is_such: fn(Type) -> bool| {
-            columns.into_iter().filter(move |(_, ty)| is_such(*ty)).map(|(column, _)| column)
-        };
-        let parsed = self.read_only_by(|op, _| parses(op));
-        self.found.as_texts.extend(of_type(parsed, |ty| ty == Type::Text));
-        let tried = self.read_only_by(|op, _| {
-            parses(op) || matches!(op, Op::Call(Cast { lenient: true, .. }, _))
-        });
-        self.found.as_tried.extend(of_type(tried, |ty| ty == Type::Text));
-        let cast = self.read_only_by(|op, _| parses(op) || matches!(op, Op::Call(Cast { .. }, _)));
-        self.found.as_cast.extend(of_type(cast, |ty| ty == Type::Text));
-        if self.has(Choice::ExactResults) {
-            let spelled = self.read_only_by(|op, ty| {
-                ty == Type::Text && matches!(op, Op::Call(Cast { .. } | Concat, _))
-            });
-            self.found.as_spelled.extend(of_type(spelled, |ty| matches!(ty, Type::Decimal(_))));
-        }
-    }
-
-    /// The columns of files, by pattern and place, that are operands of such operations and have no other use.
-    fn read_only_by(&self, is_such: impl Fn(&Op, Type) -> bool) -> BTreeMap<(String, usize), Type> {
-        let (scalars, mut such, mut others) =
-            (&self.plan.scalars, BTreeSet::new(), BTreeSet::new());
-        for (id, node) in scalars.program.nodes.iter().enumerate() {
-            let columns =
-                node.op.operands().into_iter().filter_map(|operand| scalars.as_column(operand));
-            match &node.op {
-                Op::IsNull(_) => {}
-                op if is_such(op, scalars.ty(id)) => such.extend(columns),
-                _ => others.extend(columns),
-            }
-        }
-        if such.is_empty() {
-            return BTreeMap::new();
-        }
-        let mut open = Vec::new();
-        for output in &self.plan.outputs {
-            others.extend(output.select.iter().map(|(_, column)| *column));
-            others.extend(output.order.iter().map(|key| key.column));
-            open.push(&output.relation);
-        }
-        let (mut passed, mut scanned) = (Vec::new(), Vec::new());
-        while let Some(relation) = open.pop() {
-            open.extend(relation.inputs());
-            let bare = |(id, node): &(ColumnId, NodeId)| Some((*id, scalars.as_column(*node)?));
-            match relation {
-                Relation::Project { columns, .. } => passed.extend(columns.iter().filter_map(bare)),
-                Relation::Union { columns, inputs } => {
-                    passed.extend(
-                        inputs
-                            .iter()
-                            .flat_map(|(_, ids)| columns.iter().copied().zip(ids.iter().copied())),
-                    );
-                }
-                Relation::Aggregate { keys, aggregates, .. } => {
-                    let arguments =
-                        aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments());
-                    let roots = keys.iter().map(|(_, node)| *node).chain(arguments);
-                    others.extend(roots.filter_map(|node| scalars.as_column(node)));
-                }
-                Relation::Top { .. } | Relation::Window { .. } => others.extend(relation.columns()),
-                Relation::Files { table, columns } => {
-                    scanned.extend(columns.iter().map(|(id, place)| (*id, *table, *place)))
-                }
-                _ => {}
-            }
-        }
-        // A relation was visited before its inputs.
-        for (outer, inner) in passed {
-            for all in [&mut such, &mut others] {
-                if all.contains(&outer) {
-                    all.insert(inner);
-                }
-            }
-        }
-        let origins = |all: &BTreeSet<ColumnId>| {
-            let own = scanned.iter().filter(|(id, ..)| all.contains(id));
-            BTreeMap::from_iter(own.map(|(id, table, place)| {
-                ((self.plan.files[*table].name.clone(), *place), scalars.column_type(*id))
-            }))
-        };
-        let (mut only, others) = (origins(&such), origins(&others));
-        only.retain(|column, _| !others.contains_key(column));
-        only
-    }
-
     /// The columns that expressions read, or that decide which rows a limit leaves.
     fn needed(&self, rows: &Rows) -> BTreeSet<ColumnId> {
         let scalars = &self.plan.scalars;
@@ -277,7 +176,7 @@ impl Binder<'_> {
                 (Type::Text, to) if to.is_number() => {
                     let lineage = self.lineage(rows, [from].into());
                     if !self.is_computed(&lineage, &needed) {
-                        self.found.as_cast.extend(self.places(&lineage));
+                        self.found.note(self.places(&lineage), Use::Cast);
                     }
                     continue;
                 }
@@ -286,7 +185,7 @@ impl Binder<'_> {
             let lineage = self.trace(&rows.relation, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
             if loss == Loss::Characters && !is_computed && lineage.same.is_disjoint(&typed) {
-                self.found.as_texts.extend(self.places(&lineage));
+                self.found.note(self.places(&lineage), Use::Characters);
             }
             let Lineage { same, mut origins, .. } = lineage;
             origins.retain(|(.., guessed)| match loss {

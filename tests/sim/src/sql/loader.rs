@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_dataset::{Discovered, Survey};
+use cortado_dataset::{Depth, Discovered};
 use cortado_engine::sql::{Prepared, SqlState};
 use cortado_protocol::catalog::{CatalogRequest, Object};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -273,12 +273,12 @@ impl Finder for Estimates {
         pattern: String,
         options: toml::Table,
         _: Vec<(String, String)>,
-        survey: Survey,
+        depth: Depth,
     ) -> Reply<'_, Discovered> {
         let rows = self.0.iter().find(|file| file.name == pattern).map_or(0, |file| file.estimate);
         let types = ["k", "v"].map(|name| (name.to_owned(), "int?".to_owned())).into();
         Box::pin(async move {
-            let mut found = OwnFiles.discover(root, pattern, options, types, survey).await?;
+            let mut found = OwnFiles.discover(root, pattern, options, types, depth).await?;
             found.table.rows = rows;
             Ok(found)
         })

@@ -77,3 +77,8 @@ duckdb.sql(f"""
           FROM range(150) t(i))
     TO 'duckdb.parquet' (FORMAT parquet, COMPRESSION zstd)
 """)
+
+# A second and a half, in two units.
+for unit, count in [("ms", 1500), ("us", 1500000)]:
+    calls = pa.table({"n": [1], "took": pa.array([count], pa.duration(unit))})
+    pq.write_table(calls, f"took-{unit}.parquet")

@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
+use cortado_json::splitter::is_object;
 use cortado_protocol::Rules;
 use cortado_stream::{Field, Json};
-
-use super::scanner::{Scanned, Scanner};
 
 /// The places of the events at a field of a scanned object: the elements of an array, or one object. `None` if the
 /// field is neither.
@@ -29,8 +28,7 @@ pub(super) fn elements_of_broken(
     let array = field.find(object, Rules::NEWEST)?;
     let [b'[', .., b']'] = array.text() else { return None };
     let rest = [&text[object.start..array.start], b"[]", &text[array.end..object.end]].concat();
-    let is_sound = Scanner::default().scan(&rest) == Scanned::Object { len: rest.len() };
-    is_sound.then(|| array.items().map(|element| element.start..element.end))
+    is_object(&rest).then(|| array.items().map(|element| element.start..element.end))
 }
 
 /// A part of a text, without blanks around it.

@@ -1,13 +1,20 @@
 //! Recognises columns of numbers, and finds the type that holds all their digits.
 
+pub(crate) mod shapes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::sql::FileTable;
 use cortado_engine::{ColumnSchema, Type, unit};
 
-use super::witnesses::{MOST_SHAPES, is_address, is_round, shape, survives_float};
+use self::shapes::{MOST_SHAPES, is_address, is_round, shape, survives_float};
 use crate::Error;
-use crate::sniff::numbers::{PLAIN, Spelling};
+
+/// A decimal separator, and what stands between thousands.
+pub(crate) type Spelling = (u8, Option<char>);
+
+/// How SQL and JSON write numbers.
+pub(crate) const PLAIN: Spelling = (b'.', None);
 
 /// Most digits of a decimal.
 const DECIMAL_DIGITS: usize = 38;
@@ -21,12 +28,12 @@ const COMPUTED_SCALE: usize = 10;
 const PHONE_DIGITS: usize = 7;
 
 /// The values of a column, each of which is a number in some spelling.
-pub(super) struct Numbers<'c> {
-    /// A column that reads any number.
+pub(crate) struct Numbers<'c> {
+    /// A column that reads them.
     reader: &'c ColumnSchema,
-    /// The greatest value of each [`shape`], without its unit. Values of one shape read alike.
-    pub(super) examples: Vec<Vec<u8>>,
-    pub(super) units: BTreeSet<String>,
+    /// The greatest value of each [`shape`], and the greatest round one, without their units.
+    pub(crate) examples: Vec<Vec<u8>>,
+    pub(crate) units: BTreeSet<String>,
     /// Whether a value has no unit, and is not 0.
     has_bare: bool,
     /// Whether letters touch a whole number, as in `R5`.
@@ -68,7 +75,7 @@ impl Digits {
 }
 
 /// A column that reads any number.
-pub(super) fn any_number() -> Result<ColumnSchema, Error> {
+pub(crate) fn any_number() -> Result<ColumnSchema, Error> {
     let columns = vec![("number".to_owned(), "float64".into())];
     let table = FileTable { pattern: "*".to_owned(), columns, ..FileTable::default() };
     Ok(table.schema(&[0]).map_err(Error::BadInput)?.columns.remove(0))
@@ -76,7 +83,7 @@ pub(super) fn any_number() -> Result<ColumnSchema, Error> {
 
 impl<'c> Numbers<'c> {
     /// `None` if there are no values, or if one is no number. `said` is the unit that the options give the column.
-    pub(super) fn of<'v>(
+    pub(crate) fn of<'v>(
         values: impl Iterator<Item = &'v [u8]>,
         reader: &'c ColumnSchema,
         (said, spellings): (Option<&str>, &[Spelling]),
@@ -98,7 +105,7 @@ impl<'c> Numbers<'c> {
             numbers.survive_floats = numbers.survive_floats && survives_float(value);
             numbers.are_round = numbers.are_round && is_round(value);
             let mut is_new = false;
-            let known = greatest.entry(shape(value)).or_insert_with(|| {
+            let known = greatest.entry((shape(value), is_round(value))).or_insert_with(|| {
                 is_new = true;
                 value
             });
@@ -136,7 +143,7 @@ impl<'c> Numbers<'c> {
     }
 
     /// Those of some spellings that read all values.
-    pub(super) fn fitting(&self, spellings: &[Spelling]) -> Vec<Spelling> {
+    pub(crate) fn fitting(&self, spellings: &[Spelling]) -> Vec<Spelling> {
         let fits = |spelling: &Spelling| {
             self.examples.iter().all(|number| self.read(number, *spelling).is_some())
         };
@@ -144,12 +151,12 @@ impl<'c> Numbers<'c> {
     }
 
     /// Whether a value has both.
-    pub(super) fn have_point_and_comma(&self) -> bool {
+    pub(crate) fn have_point_and_comma(&self) -> bool {
         self.examples.iter().any(|example| example.contains(&b'.') && example.contains(&b','))
     }
 
     /// A value that has different meanings in two of these spellings, which both read all values.
-    pub(super) fn in_doubt(&self, spellings: &[Spelling]) -> Option<&[u8]> {
+    pub(crate) fn in_doubt(&self, spellings: &[Spelling]) -> Option<&[u8]> {
         let fitting = self.fitting(spellings);
         let differs = |number: &&Vec<u8>| {
             fitting.windows(2).any(|pair| self.read(number, pair[0]) != self.read(number, pair[1]))
@@ -158,14 +165,14 @@ impl<'c> Numbers<'c> {
     }
 
     /// Whether the values have no unit, and mean in each of these spellings what they mean in SQL.
-    pub(super) fn mean_what_a_cast_reads(&self, spellings: &[Spelling]) -> bool {
+    pub(crate) fn mean_what_a_cast_reads(&self, spellings: &[Spelling]) -> bool {
         self.units.is_empty()
             && !self.fitting(&[PLAIN]).is_empty()
             && self.in_doubt(&[spellings, &[PLAIN]].concat()).is_none()
     }
 
     /// Whether the values only look like numbers: `007`, `+4930123456`, `R5`, addresses, or `555 123 456` all along.
-    pub(super) fn are_codes(&self) -> bool {
+    pub(crate) fn are_codes(&self) -> bool {
         let is_code = |number: &Vec<u8>| {
             let start =
                 number.iter().position(|byte| byte.is_ascii_digit() || b".,".contains(byte));
@@ -186,7 +193,7 @@ impl<'c> Numbers<'c> {
     }
 
     /// A value such as `12E3`, which may be a code. Programs write an exponent with a sign, or behind a point.
-    pub(super) fn may_be_code(&self) -> Option<&[u8]> {
+    pub(crate) fn may_be_code(&self) -> Option<&[u8]> {
         let has_letter = |number: &&Vec<u8>| {
             number.iter().all(u8::is_ascii_alphanumeric) && !number.iter().all(u8::is_ascii_digit)
         };
@@ -195,43 +202,43 @@ impl<'c> Numbers<'c> {
 
     /// Whether values such as `1.250` look like whole amounts: they have a currency, stand beside numbers without a point, or
     /// all end in three zeros.
-    pub(super) fn look_whole(&self) -> bool {
+    pub(crate) fn look_whole(&self) -> bool {
         let has_currency = self.units.iter().any(|unit| !["%", "$", "£"].contains(&&**unit));
         has_currency || self.examples.iter().any(|number| !number.contains(&b'.')) || self.are_round
     }
 
     /// Whether the values are dollars or pounds without a point.
-    pub(super) fn are_whole_dollars_or_pounds(&self) -> bool {
+    pub(crate) fn are_whole_dollars_or_pounds(&self) -> bool {
         self.units.iter().any(|unit| unit == "$" || unit == "£")
             && !self.examples.concat().contains(&b'.')
     }
 
     /// Whether the values can be added: they have one unit at most, and percentages stand alone.
-    pub(super) fn add_up(&self) -> bool {
+    pub(crate) fn add_up(&self) -> bool {
         self.units.len() <= 1 && !(self.has_bare && self.units.contains("%"))
     }
 
     /// Whether all values have the same number of fractional digits, and at least one.
-    pub(super) fn are_amounts(&self) -> bool {
+    pub(crate) fn are_amounts(&self) -> bool {
         let scales = self.examples.iter().map(|number| Digits::of(number, b'.').fraction);
         matches!(Vec::from_iter(BTreeSet::from_iter(scales))[..], [scale] if scale > 0)
     }
 
     /// Whether the values have no unit, and fractions of several lengths.
-    pub(super) fn differ_in_scale(&self, point: u8) -> bool {
+    pub(crate) fn differ_in_scale(&self, point: u8) -> bool {
         let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
         let scales = BTreeSet::from_iter(scales.filter(|scale| *scale > 0));
         self.units.is_empty() && scales.len() > 1
     }
 
     /// The most fractional digits of a value.
-    pub(super) fn scale(&self, point: u8) -> u8 {
+    pub(crate) fn scale(&self, point: u8) -> u8 {
         let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
         scales.max().unwrap_or(0).min(DECIMAL_DIGITS) as u8
     }
 
     /// Whether one scale holds all values within 38 digits.
-    pub(super) fn fit_decimals(&self, point: u8) -> bool {
+    pub(crate) fn fit_decimals(&self, point: u8) -> bool {
         let digits = self.examples.iter().map(|number| Digits::of(number, point));
         let (whole, scale) = digits
             .fold((0, 0), |most, number| (number.whole.max(most.0), number.fraction.max(most.1)));
@@ -239,14 +246,14 @@ impl<'c> Numbers<'c> {
     }
 
     /// Whether a value has more digits than a float holds of any number.
-    pub(super) fn has_long(&self, point: u8) -> bool {
+    pub(crate) fn has_long(&self, point: u8) -> bool {
         self.examples
             .iter()
             .any(|number| Digits::of(number, point).significant > *FLOAT_DIGITS.start())
     }
 
     /// Whether the values are written as results write numbers: with one scale, or else with a long fraction as a `numeric`.
-    pub(super) fn are_plain(&self) -> bool {
+    pub(crate) fn are_plain(&self) -> bool {
         let digits = || self.examples.iter().map(|number| Digits::of(number, b'.'));
         (BTreeSet::from_iter(digits().map(|number| number.fraction)).len() == 1
             || digits()
@@ -256,13 +263,13 @@ impl<'c> Numbers<'c> {
     }
 
     /// Whether a value has an exponent, or looks like a printed float. The next one may have more digits.
-    pub(super) fn may_widen(&self, point: u8) -> bool {
+    pub(crate) fn may_widen(&self, point: u8) -> bool {
         let mut digits = self.examples.iter().map(|number| Digits::of(number, point));
         digits.any(|number| number.has_exponent || number.is_computed())
     }
 
     /// The type that holds all values; text if none does. It is exact, unless printed floats are too far apart for a decimal.
-    pub(super) fn ty(&self, point: u8) -> Type {
+    pub(crate) fn ty(&self, point: u8) -> Type {
         let digits: Vec<_> =
             self.examples.iter().map(|example| Digits::of(example, point)).collect();
         let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);

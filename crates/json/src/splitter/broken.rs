@@ -1,13 +1,11 @@
-//! Finds the end of text that is no event, and collects it as one dead letter.
+//! Finds the end of text that is no object, and collects it as one line.
 //!
 //! It ends with its line, or with the next comma if it is an element of an array. If it leaves a bracket open,
-//! the deeper-indented lines behind it belong to it, so that no nested object is taken for an event.
-
-use cortado_protocol::limits::EVENT_BYTES;
+//! the deeper-indented lines behind it belong to it, so that no nested object gets a line of its own.
 
 use super::line_ends::{BOM, RS};
 
-/// Stands for a line end in the dead letter. Like a line feed it is a blank outside of strings and an error in
+/// Stands for a line end in the collected text. Like a line feed it is a blank outside of strings and an error in
 /// them, so the text stays as broken as it was.
 const JOINT: u8 = b'\t';
 
@@ -21,10 +19,12 @@ pub(super) struct Context {
     pub(super) indent: usize,
     /// Whether only blanks are before it on that line.
     pub(super) is_line_start: bool,
-    /// Whether it is in an array of events.
+    /// Whether it is in an array of objects.
     pub(super) is_element: bool,
     /// Whether record separators end values.
     pub(super) is_sequence: bool,
+    /// Most bytes of a line.
+    pub(super) line_bytes: usize,
 }
 
 /// How far the lines of broken text have come.
@@ -46,10 +46,10 @@ struct Peek {
     indent: usize,
 }
 
-/// Text that is no event, from its start to where it is taken to end.
+/// Text that is no object, from its start to where it is taken to end.
 pub(super) struct Broken {
     pub(super) context: Context,
-    /// The text so far, up to one byte more than an event may have.
+    /// The text so far, up to one byte more than a line may have.
     pub(super) text: Vec<u8>,
     depth: usize,
     is_in_string: bool,
@@ -73,7 +73,7 @@ impl Broken {
 
     /// Whether the text is too long to be kept whole.
     pub(super) fn is_cut(&self) -> bool {
-        self.text.len() > EVENT_BYTES
+        self.text.len() > self.context.line_bytes
     }
 
     /// Whether a bracket or a string is open.
@@ -91,7 +91,9 @@ impl Broken {
         let mut at = 0;
         loop {
             if let Some(peek) = &mut self.peek {
-                let Some(first) = peek.next_line(&text[at..]) else { return (at, is_all) };
+                let Some(first) = peek.next_line(&text[at..], self.context.line_bytes) else {
+                    return (at, is_all);
+                };
                 let Peek { len, indent } = *peek;
                 if !self.continues(first, indent) {
                     return (at, true);
@@ -180,8 +182,8 @@ impl Broken {
 impl Peek {
     /// The first byte of the next line that is not blank, or a line feed if that is too far away. `text` begins
     /// with the line end.
-    fn next_line(&mut self, text: &[u8]) -> Option<u8> {
-        while self.len < EVENT_BYTES {
+    fn next_line(&mut self, text: &[u8], most: usize) -> Option<u8> {
+        while self.len < most {
             match *text.get(self.len)? {
                 b'\n' => self.indent = 0,
                 b' ' | b'\t' | b'\r' => self.indent += 1,

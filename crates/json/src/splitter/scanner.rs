@@ -1,7 +1,7 @@
 //! Finds the end of a JSON value in text that arrives in pieces, and reads no byte twice.
 //!
 //! The scanner checks the structure exactly: brackets, strings, colons and commas. The spelling of numbers, words
-//! and escapes is left to the nodes, because a mistake there does not move the end of the value.
+//! and escapes is left to a parser, because a mistake there does not move the end of the value.
 
 /// Most levels of nesting, as on the nodes.
 const DEPTH: usize = 127;
@@ -13,7 +13,7 @@ pub(super) enum Scanned {
     Incomplete,
     /// An object of so many bytes.
     Object { len: usize },
-    /// An array of events: an element is an object, or the bracket ends its line.
+    /// An array of objects: an element is an object, or the bracket ends its line.
     Array,
     /// Something else.
     Other,
