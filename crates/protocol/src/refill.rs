@@ -29,7 +29,7 @@ pub struct LossCount {
 pub struct DiskStatus {
     /// The last marks of its latest runs, oldest first. All of them are on its disk.
     pub marks: Vec<DiskMark>,
-    /// The boot in which it was last refilled after a loss of its own; 0 if never.
+    /// The boot in which it was last refilled after a counted loss of its own; 0 if never.
     pub refilled_in: u64,
     /// Whether its answers may count for a quorum.
     pub vouches: bool,

@@ -37,6 +37,8 @@ pub(crate) struct DiskStatuses {
     refilled_in: u64,
     /// The last mark of each peer.
     heard: BTreeMap<NodeId, DiskMark>,
+    /// The latest boot of each peer whose marks have gone back. A new disk takes its boots from a clock that may be behind.
+    latest: BTreeMap<NodeId, u64>,
     /// The peers that were sent the present disk status, each with the losses of its link at that time.
     told: BTreeMap<NodeId, u64>,
     /// Those of them that lack only the last count.
@@ -52,12 +54,16 @@ pub(crate) struct DiskStatuses {
 impl DiskStatuses {
     /// Reads the file of an earlier process.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        let ((own, heard), refilled_in): ((Vec<_>, _), _) = frame::with_optional_tail(bytes)?;
-        Ok(Self { saved: own.clone(), own, refilled_in, heard, ..Self::default() })
+        let ((own, heard), (refilled_in, latest)): ((Vec<_>, _), _) =
+            frame::with_optional_tail(bytes)?;
+        Ok(Self { saved: own.clone(), own, refilled_in, heard, latest, ..Self::default() })
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        frame::to_postcard_with_tail(&(&self.own, &self.heard), &self.refilled_in)
+        frame::to_postcard_with_tail(
+            &(&self.own, &self.heard),
+            &(self.refilled_in, self.latest.clone()),
+        )
     }
 
     /// This process has made good a loss of its own.
@@ -149,13 +155,19 @@ impl DiskStatuses {
         })
     }
 
-    /// Whether this node has last heard a peer before the boot of its refill.
+    /// Whether this node has heard a peer only before the boot of its refill.
     pub(crate) fn has_missed_refill(&self, peer: NodeId, refilled_in: u64) -> bool {
-        self.heard.get(&peer).is_some_and(|mark| mark.boot < refilled_in)
+        self.latest_boot(peer).is_some_and(|boot| boot < refilled_in)
+    }
+
+    fn latest_boot(&self, peer: NodeId) -> Option<u64> {
+        self.heard.get(&peer).map(|mark| mark.boot).max(self.latest.get(&peer).copied())
     }
 
     /// A peer sends its marks. Returns whether its disk has gone backwards.
     pub(crate) fn hear(&mut self, peer: NodeId, marks: &[DiskMark]) -> bool {
+        let is_later = |boot: &u64| marks.last().is_none_or(|last| last.boot < *boot);
+        self.latest.extend(self.latest_boot(peer).filter(is_later).map(|boot| (peer, boot)));
         let before = match marks.last() {
             Some(last) => self.heard.insert(peer, *last),
             None => self.heard.remove(&peer),

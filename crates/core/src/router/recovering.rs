@@ -204,7 +204,8 @@ impl Core {
         self.count_again();
         self.refill.stop();
         let (me, members) = (self.facts.config.node, Vec::from_iter(self.facts.roster.all()));
-        if self.facts.peers.lost().contains(&me) {
+        // A loss that nobody has counted is left to a peer that has seen a later state.
+        if self.facts.peers.losses.has(me) {
             self.disk_statuses.is_refilled(self.facts.config.boot);
         }
         self.facts.peers.is_refilled(me);

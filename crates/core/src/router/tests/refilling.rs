@@ -135,16 +135,39 @@ fn a_peer_gets_its_proof_when_it_has_the_tombstones_and_its_entries() {
     assert!(bench.vouches("b"));
 }
 
+fn status(boot: u64, refilled_in: u64) -> PeerMessage {
+    let marks = vec![DiskMark { boot, count: 0 }];
+    PeerMessage::DiskStatus(DiskStatus {
+        marks,
+        refilled_in,
+        vouches: true,
+        ..DiskStatus::default()
+    })
+}
+
+#[test]
+fn a_replaced_disk_that_returns_is_a_loss_although_its_clock_was_ahead() {
+    let mut bench = Bench::new(1).settled();
+    bench.hear_next("b", status(9, 9));
+    bench.input(Input::Inbound(conn_of("b"), hello("b", 2)));
+    bench.hear_next("b", status(5, 0));
+    let (boot, step) = (hello("b", 2).boot, RefillStep::Void);
+    bench.hear_next(
+        "b",
+        PeerMessage::Refill(RefillRequest { round: 5, boot, step, has_lost: true }),
+    );
+    bench.hear_next("b", status(5, 5));
+    assert!(bench.vouches("b"));
+    bench.input(Input::Inbound(conn_of("b"), hello("b", 1)));
+    bench.hear_next("b", status(10, 9));
+    assert!(!bench.vouches("b"));
+}
+
 /// Seed 7117199: a member that had been out sent a refilled peer into a second refill, which cost the catalog its majority.
 #[test]
 fn a_member_that_has_missed_a_refill_reports_only_later_losses() {
     for (refilled_in, is_reported) in [(0, true), (5, true), (6, false)] {
         let mut bench = Bench::new(1).settled();
-        let status = |boot, refilled_in| {
-            let marks = vec![DiskMark { boot, count: 0 }];
-            let status = DiskStatus { marks, refilled_in, vouches: true, ..DiskStatus::default() };
-            PeerMessage::DiskStatus(status)
-        };
         bench.hear_next("b", status(5, 0));
         bench.input(Input::Inbound(conn_of("b"), hello("b", 2)));
         bench.hear_next("b", status(7, refilled_in));
