@@ -369,7 +369,7 @@ impl Reads {
         }
     }
 
-    /// In case of doubt, some owner may send a copy that does not count. So the clients that wait for events ask again.
+    /// In case of doubt, some owner may send a copy that does not count. So the clients that wait for events or their hashes ask again.
     pub(super) fn refuse_events(
         &mut self,
         out: &mut Outbox,
@@ -380,7 +380,9 @@ impl Reads {
         let Some(why) = has_reads.then(doubt).flatten() else { return };
         self.recall(out, job);
         self.all.retain(|origin, read| {
-            if read.job != job || !matches!(read.wanted, RequestKind::Events { .. }) {
+            let has_contents =
+                matches!(read.wanted, RequestKind::Events { .. } | RequestKind::Whole { .. });
+            if read.job != job || read.for_stream || !has_contents {
                 return true;
             }
             refuse(out, *origin, ErrorKind::Unavailable, &why);

@@ -57,7 +57,12 @@ impl Streams {
         if reads_batches {
             facts.check_nothing_lost()?;
         }
-        if reads_batches && let Some(why) = self.doubt(facts, out, job) {
+        // A publisher that goes on compares its input with these contents.
+        let reads_contents = matches!(request, StreamRequest::Coverage { edge, whole: true, .. }
+            if facts.ledger.edge(job, edge).is_some_and(|index| !index.meta().is_empty()));
+        if (reads_batches || reads_contents)
+            && let Some(why) = self.doubt(facts, out, job)
+        {
             return Err(ClientError::unavailable(why));
         }
         let stream = self.all.get(&job);

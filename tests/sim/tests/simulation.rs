@@ -202,6 +202,11 @@ fn members_that_have_missed_a_refill_do_not_cost_the_catalog_its_majority() {
 }
 
 #[test]
+fn a_publisher_that_goes_on_is_not_compared_with_a_copy_that_was_never_acknowledged() {
+    run(7_121_786, Scenario::of_seed(7_121_786));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }
