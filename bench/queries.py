@@ -136,6 +136,28 @@ def against_plans(cluster: Cluster, work: Path, runs: int) -> None:
             raise SystemExit(f"{report.name} differs")
 
 
+def against_release(cluster: Cluster, programs: Path, data: Path, runs: int) -> None:
+    """Times the queries and the coffee job by turns with other programs, and compares the job's reports."""
+    work, queries = cluster.folder.parent, sorted((PLANS / "tpch").glob("*.sql"))
+
+    def seconds(own: Cluster, *arguments: str | Path) -> float:
+        return measured(own.command(*map(str, arguments)), own.log)[0].seconds
+
+    def tpch(own: Cluster) -> float:
+        return sum(seconds(own, "sql", "-f", query) for query in queries)
+
+    def job(own: Cluster) -> float:
+        return seconds(own, "run", "coffee", "--data", work / "data-coffee", "--out", work / f"out-{own.folder.name}")
+
+    with Cluster(programs / "cortado", work / "other", NODES, ("--reviver", "none")) as other:
+        seconds(other, "sql", LOAD, "--data", data)
+        by_turns("TPC-H / other programs", runs, partial(tpch, cluster), partial(tpch, other))
+        by_turns("coffee / other programs", 3 * runs, partial(job, cluster), partial(job, other))
+    for report in (work / "out-other").glob("*.csv"):
+        if report.read_bytes() != (work / f"out-{cluster.folder.name}" / report.name).read_bytes():
+            raise SystemExit(f"{report.name} differs")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/bench.sh --tpch")
     parser.add_argument("--bin", required=True, type=Path, help=argparse.SUPPRESS)
@@ -149,6 +171,7 @@ def main() -> None:
     parser.add_argument("--duckdb-tables", action="store_true", help="load the data into DuckDB's own tables first")
     parser.add_argument("--kill", action="store_true", help="run each query once more, and kill a node meanwhile")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running, and use it again next time")
+    parser.add_argument("--against", type=Path, help="at scale 1, also by turns with the programs in this folder")
     arguments = parser.parse_args()
     work = arguments.work.resolve()
     data = dataset(work, arguments.scale)
@@ -166,6 +189,8 @@ def main() -> None:
             raise SystemExit("some results differ")
         if arguments.scale == "1" and not (arguments.queries or arguments.seed or arguments.kill):
             against_plans(cluster, work, arguments.runs)
+            if arguments.against:
+                against_release(cluster, arguments.against.resolve(), data, arguments.runs)
     finally:
         if arguments.keep:
             print(f"stop the cluster with: cortado local down --wipe --dir {cluster.folder}")

@@ -7,7 +7,7 @@
 #   scripts/bench.sh --nodes 5 --runs 9
 #   scripts/bench.sh --curve | --small | --two-clients | --start | --catch-up | --storage | --formats | --h2o |
 #                    --events | --http | --scale | --profile
-#   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9]    SQL against DuckDB
+#   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9] [--against DIR]    SQL against DuckDB
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
 #   scripts/bench.sh --serve [--scale 0.1]    look-ups, posts, transactions; needs wrk and PostgreSQL; see results/serve.md

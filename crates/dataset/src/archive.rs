@@ -8,7 +8,7 @@ use zip::ZipArchive;
 use zip::result::ZipError;
 
 use crate::error::invalid;
-use crate::piped::piped;
+use crate::pieces::piped;
 
 /// An open archive.
 pub(super) type Archive = ZipArchive<BufReader<File>>;

@@ -1,14 +1,14 @@
 //! Bytes that arrive bit by bit, from a pipe or in a request, as UTF-8 text. They are unpacked and decoded like the
 //! files of a dataset, but nothing waits for a sample: text is handed on as soon as it has arrived.
 
-use std::io::{self, BufRead, Cursor, Read};
+use std::io::{self, Cursor, Read};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use cortado_engine::Compression;
 use encoding_rs::{Encoding, UTF_8};
 
-use super::compressed::{self, Frames};
+use super::compressed;
 use super::source::Counted;
 use super::text;
 
@@ -62,16 +62,9 @@ pub fn unpack(
     compressed::open(compression, raw, &consumed)
 }
 
-/// Unpacks zstd. A frame whose window has more than `window_bytes` is an error.
-///
-/// # Errors
-/// If zstd has no window of that size.
-pub fn unpack_zstd(raw: impl BufRead, window_bytes: u64) -> io::Result<impl Read> {
-    Frames::with_window(raw, window_bytes)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::io::BufRead;
     use std::io::Write;
 
     use super::*;

@@ -210,8 +210,10 @@ impl OpenFile {
                 Cut::Batch { len, lines } => {
                     let (offset, line) = (self.offset, self.line);
                     let payload = self.take(len);
-                    if !self.encoded {
-                        encoding::check(&self.path, &payload, self.offset, self.line)?;
+                    if !self.encoded
+                        && let Some(why) = encoding::problem(&payload, offset, line)
+                    {
+                        return Err(Error::in_file(&self.path, why));
                     }
                     self.offset += len as u64;
                     self.line += lines;

@@ -9,6 +9,7 @@ use flate2::bufread::GzDecoder;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode::ZSTD_error_frameParameter_windowTooLarge;
 
 use crate::error::invalid;
+use crate::pieces::Stream;
 
 /// Unpacked bytes above which the ratio is limited.
 const FREE_BYTES: u64 = 64 << 20;
@@ -17,7 +18,7 @@ const MOST_RATIO: u64 = 900;
 /// Most packed bytes that are read at once.
 const READ_BYTES: usize = 512 << 10;
 /// Most memory of the window of a zstd or xz archive.
-const WINDOW_BYTES: u64 = 128 << 20;
+pub(super) const WINDOW_BYTES: u64 = 128 << 20;
 
 /// Memory that the reader of xz needs beside its window, in KiB.
 const XZ_KIB: u32 = 1 << 10;
@@ -62,9 +63,9 @@ pub(super) fn open(
     compression: Compression,
     raw: impl Read + Send + 'static,
     consumed: &Arc<AtomicU64>,
-) -> io::Result<Box<dyn Read + Send>> {
+) -> io::Result<Stream> {
     let raw = BufReader::with_capacity(READ_BYTES, raw);
-    let unpacked: Box<dyn Read + Send> = match compression {
+    let unpacked: Stream = match compression {
         Compression::None => return Ok(Box::new(raw)),
         Compression::Gzip => Box::new(Members(Some(GzDecoder::new(raw)))),
         Compression::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(raw)),
@@ -72,17 +73,13 @@ pub(super) fn open(
             let memory = (WINDOW_BYTES >> 10) as u32 + XZ_KIB;
             Box::new(lzma_rust2::XzReader::new_mem_limit(raw, true, memory))
         }
-        Compression::Zstd => Box::new(Frames::new(raw)?),
+        Compression::Zstd => Box::new(unpack_zstd(raw, WINDOW_BYTES)?),
     };
     Ok(limited(unpacked, compression.name(), consumed))
 }
 
 /// Unpacked bytes that end with an error beyond [`most_bytes`].
-pub(super) fn limited(
-    unpacked: Box<dyn Read + Send>,
-    name: &'static str,
-    consumed: &Arc<AtomicU64>,
-) -> Box<dyn Read + Send> {
+pub(super) fn limited(unpacked: Stream, name: &'static str, consumed: &Arc<AtomicU64>) -> Stream {
     Box::new(Limited { unpacked, name, bytes: 0, consumed: Arc::clone(consumed) })
 }
 
@@ -109,7 +106,7 @@ impl<R: BufRead> Read for Members<R> {
 
 /// Unpacked bytes, with the name of the format in errors and a limit of their number.
 struct Limited {
-    unpacked: Box<dyn Read + Send>,
+    unpacked: Stream,
     name: &'static str,
     bytes: u64,
     consumed: Arc<AtomicU64>,
@@ -139,21 +136,17 @@ impl Read for Limited {
     }
 }
 
-/// The frames of a zstd archive, one after the other.
-pub(super) struct Frames<R: BufRead>(zstd::Decoder<'static, R>);
-
-impl<R: BufRead> Frames<R> {
-    pub(super) fn new(raw: R) -> io::Result<Self> {
-        Self::with_window(raw, WINDOW_BYTES)
-    }
-
-    /// `window_bytes` is rounded down to a power of two.
-    pub(super) fn with_window(raw: R, window_bytes: u64) -> io::Result<Self> {
-        let mut decoder = zstd::Decoder::with_buffer(raw)?;
-        decoder.window_log_max(window_bytes.max(1).ilog2())?;
-        Ok(Self(decoder))
-    }
+/// Unpacks the frames of zstd, one after the other. One whose window has more than `window_bytes` is an error.
+///
+/// # Errors
+/// If zstd has no window of that size.
+pub fn unpack_zstd(raw: impl BufRead, window_bytes: u64) -> io::Result<impl Read> {
+    let mut decoder = zstd::Decoder::with_buffer(raw)?;
+    decoder.window_log_max(window_bytes.max(1).ilog2())?;
+    Ok(Frames(decoder))
 }
+
+struct Frames<R: BufRead>(zstd::Decoder<'static, R>);
 
 impl<R: BufRead> Read for Frames<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -1,12 +1,11 @@
 //! What the readers of NDJSON and Parquet have in common: they fill columns, which become batches. Under rules 0 and 1
 //! the columns become text.
 
-use std::io::{self, Read};
+use std::io;
 
 use cortado_engine::columns::Columns;
 
-/// About so many bytes of text are made at once.
-const TEXT_BYTES: usize = 256 << 10;
+use crate::pieces::{CHUNK_BYTES, Stream, from_fn};
 
 /// Reads the needed columns of a file, in the plan's order.
 pub(super) trait Converter: Send {
@@ -14,36 +13,20 @@ pub(super) trait Converter: Send {
     fn next(&mut self, target: usize) -> io::Result<&mut Columns<'static>>;
 }
 
-/// A file that is converted.
-pub(super) struct Converted {
-    converter: Box<dyn Converter>,
-    /// Text that is not read yet, from `at` on.
-    text: Vec<u8>,
-    at: usize,
+/// The next batch of columns, and its number of lines.
+pub(super) fn batch(
+    converter: &mut dyn Converter,
+    target: usize,
+) -> io::Result<Option<(Vec<u8>, u32)>> {
+    let columns = converter.next(target)?;
+    let lines = columns.lines();
+    Ok((lines > 0).then(|| (columns.take_batch(), lines)))
 }
 
-impl Converted {
-    pub(super) fn new(converter: impl Converter + 'static) -> Self {
-        Self { converter: Box::new(converter), text: Vec::new(), at: 0 }
-    }
-
-    /// The next batch of columns, and its number of lines.
-    pub(super) fn batch(&mut self, target: usize) -> io::Result<Option<(Vec<u8>, u32)>> {
-        let columns = self.converter.next(target)?;
-        let lines = columns.lines();
-        Ok((lines > 0).then(|| (columns.take_batch(), lines)))
-    }
-}
-
-impl Read for Converted {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.at == self.text.len() {
-            self.text.clear();
-            self.at = 0;
-            self.converter.next(TEXT_BYTES)?.take_text(&mut self.text);
-        }
-        let read = (&self.text[self.at..]).read(buffer)?;
-        self.at += read;
-        Ok(read)
-    }
+/// The text of all columns.
+pub(super) fn text(mut converter: Box<dyn Converter>) -> Stream {
+    from_fn(move |text| {
+        converter.next(CHUNK_BYTES)?.take_text(text);
+        Ok(!text.is_empty())
+    })
 }

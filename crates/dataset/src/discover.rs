@@ -6,7 +6,6 @@
 
 mod alone;
 mod columns;
-mod depth;
 mod excerpt;
 mod first_line;
 mod given;
@@ -27,9 +26,8 @@ use cortado_protocol::job::FileSpec;
 use serde::{Deserialize, Serialize};
 
 use self::columns::{Columns, Contents};
-pub use self::depth::Depth;
+pub use self::excerpt::Depth;
 use self::given::Given;
-use self::guess::Guess;
 use crate::Error;
 use crate::error::without_plan;
 use crate::parquet::Shape;
@@ -91,22 +89,18 @@ fn complete(
         Format::Parquet => of_parquet(root, names, depth, &mut found)?,
     };
     contents.columns.add_folders(names);
-    if contents.columns.all().is_empty() {
-        let (name, doubt) = (&table.name, found.doubts.first());
-        let why = doubt.map_or("the files are empty", |doubt| &doubt.message);
+    if contents.columns.all().is_empty() && contents.is_whole {
+        let empty = "the files are empty, or have no object of JSON with keys";
+        let (name, why) = (&table.name, found.doubts.first().map_or(empty, |doubt| &doubt.message));
         return Err(Error::BadInput(format!("table {name} has no columns: {why}")));
     }
-    let mut remarks = match guess::types(&mut table, &contents, (&given, names), &mut found) {
-        Ok(Guess { columns, codes, is_in_doubt }) if contents.is_whole || !is_in_doubt => {
-            let currencies =
-                contents.columns.all().iter().filter(|column| lookalikes::has_currencies(column));
-            let currencies = currencies.map(|column| column.name.clone()).collect();
-            described.columns = columns;
-            FileRemarks { codes, currencies, structs: contents.structs, doubts: Vec::new() }
-        }
-        Err(error) if contents.is_whole => return Err(error),
-        _ => return complete(root, described, types, Depth::AllRows),
-    };
+    let mut remarks;
+    (described.columns, remarks) =
+        match guess::types(&mut table, &contents, (&given, names), &mut found) {
+            Ok(Some(guess)) => guess,
+            Err(error) if contents.is_whole => return Err(error),
+            _ => return complete(root, described, types, Depth::AllRows),
+        };
     described.rows = contents.rows;
     if !contents.is_whole {
         found.keys.push((FileTable::SAMPLED, true.into()));
@@ -128,6 +122,8 @@ fn complete(
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
     let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
     let is_open = |doubt: &Doubt| !matches!(&doubt.about, Doubted::Renamed(name, _) if given.of(name).is_some());
+    // A line that is no row explains the doubts about its columns.
+    found.doubts.sort_by_key(|doubt| doubt.about != Doubted::Rows);
     let doubts = found.doubts.into_iter().filter(is_open);
     remarks
         .doubts

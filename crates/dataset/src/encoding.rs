@@ -16,17 +16,8 @@ pub(super) fn is_checked(options: &FileOptions) -> bool {
     options.encoding.is_none() && options.rules != Rules::V0
 }
 
-/// Checks a part of a file that starts at this offset and line.
-///
-/// # Errors
-/// [`Error::BadInput`] with the first byte that is not UTF-8.
-pub(super) fn check(path: &Path, part: &[u8], offset: u64, line: u64) -> Result<(), Error> {
-    let problem = problem(part, offset, line);
-    problem.map_or(Ok(()), |it| Err(Error::in_file(path, it)))
-}
-
-/// What is wrong with the first byte that is not UTF-8, and what to do. A character that the part's
-/// end cuts is allowed only where a record is cut because it is too long.
+/// What is wrong with the first byte that is not UTF-8 in a part of a file at this offset and line, and what to do. A
+/// character that the part's end cuts is allowed only where a record is cut because it is too long.
 pub(super) fn problem(part: &[u8], offset: u64, line: u64) -> Option<String> {
     if simdutf8::basic::from_utf8(part).is_ok() {
         return None;
@@ -55,7 +46,7 @@ pub(super) fn problem(part: &[u8], offset: u64, line: u64) -> Option<String> {
 /// Checks the first bytes of a file; `whole` says that they are all.
 ///
 /// # Errors
-/// Like [`check`]; also if the text looks like UTF-16.
+/// With the first byte that is not UTF-8, or if the text looks like UTF-16.
 pub(super) fn check_sample(path: &Path, sample: &[u8], whole: bool) -> Result<(), Error> {
     if simdutf8::basic::from_utf8(sample).is_ok() && memchr::memchr(0, sample).is_none() {
         return Ok(());
@@ -75,5 +66,5 @@ pub(super) fn check_sample(path: &Path, sample: &[u8], whole: bool) -> Result<()
         Err(error) if error.error_len().is_none() && !whole => error.valid_up_to(),
         _ => sample.len(),
     };
-    check(path, &sample[..cut], 0, 1)
+    problem(&sample[..cut], 0, 1).map_or(Ok(()), |it| Err(Error::in_file(path, it)))
 }

@@ -52,12 +52,6 @@ impl Error {
             other => other,
         }
     }
-
-    /// The process exit code: that of bad input.
-    #[must_use]
-    pub const fn exit_code(&self) -> u8 {
-        2
-    }
 }
 
 /// What is wrong with the content of a file. [`Error::in_file`] adds its path.
@@ -89,5 +83,11 @@ pub(crate) fn invalid(problem: impl Into<String>) -> io::Error {
 
 /// Advice about the keys of a plan, as advice about the options of a command.
 pub(crate) fn without_plan(advice: &str) -> String {
-    advice.replace(" in the plan", " with --read").replace("with files = ", "with the pattern ")
+    match advice.rsplit_once(" in the plan: ") {
+        // The key is one of TOML, where an apostrophe has an escape.
+        Some((before, key)) => format!("{before} with --read '{}'", key.replace('\'', r"\u0027")),
+        None => advice
+            .replace(" in the plan", " with --read")
+            .replace("with files = ", "with the pattern "),
+    }
 }

@@ -1,49 +1,26 @@
 //! Leaves out the last lines of a text: `footer = N`.
 
-use std::io::{self, Read};
+use std::io::Read;
 
 use crate::error::invalid;
+use crate::pieces::{CHUNK_BYTES, Stream, from_fn};
 
-/// Bytes that are read at once.
-const CHUNK_BYTES: u64 = 256 << 10;
 /// Most bytes of the lines that are held back.
 const HELD_BYTES: usize = 64 << 20;
 
 /// A text without its last lines. Empty lines behind these go, too, and do not count: nobody sees them.
-pub(super) struct WithoutFooter<R> {
-    text: R,
-    lines: u64,
-    /// The bytes in `at..free` can be read. The later ones may be the footer.
-    held: Vec<u8>,
-    at: usize,
-    free: usize,
-    ended: bool,
-}
-
-impl<R: Read> WithoutFooter<R> {
-    pub(super) fn new(text: R, lines: u64) -> Self {
-        Self { text, lines, held: Vec::new(), at: 0, free: 0, ended: false }
-    }
-}
-
-impl<R: Read> Read for WithoutFooter<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.free && !self.ended {
-            self.held.drain(..self.free);
-            (self.at, self.free) = (0, 0);
-            if self.held.len() > HELD_BYTES {
-                return Err(invalid(format!(
-                    "{} lines in a row have more than 64 MiB: leave `footer` out",
-                    self.lines
-                )));
-            }
-            self.ended = (&mut self.text).take(CHUNK_BYTES).read_to_end(&mut self.held)? == 0;
-            self.free = start_of_last(&self.held, self.lines);
+pub(super) fn without_footer(mut text: Stream, lines: u64) -> Stream {
+    let mut held = Vec::new();
+    from_fn(move |free| {
+        if held.len() > HELD_BYTES {
+            return Err(invalid(format!(
+                "{lines} lines in a row have more than 64 MiB: leave `footer` out"
+            )));
         }
-        let read = (&self.held[self.at..self.free]).read(buffer)?;
-        self.at += read;
-        Ok(read)
-    }
+        let read = (&mut text).take(CHUNK_BYTES.max(held.len()) as u64).read_to_end(&mut held)?;
+        free.extend(held.drain(..start_of_last(&held, lines)));
+        Ok(read > 0)
+    })
 }
 
 /// Where the last lines of a text start; at least one. Lines of blanks and delimiters at its end do not count.

@@ -177,11 +177,9 @@ fn read_values<'l>(
 }
 
 /// The keys of the objects among the first lines of a text.
-pub(super) fn keys(text: &[u8], whole: bool) -> BTreeSet<String> {
-    let lines = text.split_inclusive(|byte| *byte == b'\n');
-    let lines = lines.filter(|line| whole || line.ends_with(b"\n"));
+pub(super) fn keys(text: &[u8]) -> impl Iterator<Item = String> {
     let object = |line| serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(line).ok();
-    lines.filter_map(object).flat_map(BTreeMap::into_keys).collect()
+    text.split(|byte| *byte == b'\n').filter_map(object).flat_map(BTreeMap::into_keys)
 }
 
 /// The columns that some object among the first lines of a file has.
@@ -209,7 +207,8 @@ pub(super) fn is_json(text: &[u8], options: &FileOptions) -> bool {
     let fence = text.starts_with(b"```").then(|| memchr::memchr(b'\n', text)).flatten();
     let text = behind_comments(&text[fence.unwrap_or(0)..]);
     let start = Vec::from_iter(text.iter().filter(|byte| !byte.is_ascii_whitespace()).take(3));
-    let begins = matches!(start[..], [b'{', b'"' | b'}', ..] | [b'[', b'{', ..] | [b'[', b']']);
+    let begins =
+        matches!(start[..], [b'{', b'"' | b'}', ..] | [b'[', b'{' | b'[', ..] | [b'[', b']']);
     options.format.map_or(begins && !options.says_csv(), |format| format == Format::Ndjson)
 }
 

@@ -2,12 +2,13 @@
 
 pub(crate) mod shapes;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cortado_engine::sql::FileTable;
 use cortado_engine::{ColumnSchema, Type, unit};
 
-use self::shapes::{MOST_SHAPES, is_address, is_round, shape, survives_float};
+use self::shapes::{MOST_SHAPES, is_address, is_round, shape};
 use crate::Error;
 
 /// A decimal separator, and what stands between thousands.
@@ -20,8 +21,6 @@ pub(crate) const PLAIN: Spelling = (b'.', None);
 const DECIMAL_DIGITS: usize = 38;
 /// A float holds so many digits of any number, and prints as at most so many.
 const FLOAT_DIGITS: std::ops::RangeInclusive<usize> = 15..=17;
-/// With an exponent, some programs print so many.
-const PRINTED_DIGITS: usize = 21;
 /// No amount has so many fractional digits.
 const COMPUTED_SCALE: usize = 10;
 /// With a plus before it, a whole number of so many digits is a phone number.
@@ -42,8 +41,6 @@ pub(crate) struct Numbers<'c> {
     are_addresses: bool,
     /// Whether all values end in three zeros.
     are_round: bool,
-    /// Whether floats would give the digits of all values back.
-    survive_floats: bool,
 }
 
 /// The digits of a number, as it would be written without an exponent.
@@ -84,43 +81,30 @@ pub(crate) fn any_number() -> Result<ColumnSchema, Error> {
 impl<'c> Numbers<'c> {
     /// `None` if there are no values, or if one is no number. `said` is the unit that the options give the column.
     pub(crate) fn of<'v>(
-        values: impl Iterator<Item = &'v [u8]>,
+        values: impl Iterator<Item = &'v [u8]> + Clone,
         reader: &'c ColumnSchema,
         (said, spellings): (Option<&str>, &[Spelling]),
     ) -> Option<Self> {
-        let (examples, units) = (Vec::new(), BTreeSet::new());
-        let mut numbers = Self {
-            reader,
-            examples,
-            units,
-            has_bare: false,
-            has_prefix: false,
-            are_addresses: true,
-            are_round: true,
-            survive_floats: true,
-        };
+        let (examples, units, has_bare, has_prefix) = Default::default();
+        let (are_addresses, are_round) =
+            (values.clone().all(is_address), values.clone().all(is_round));
+        let mut numbers =
+            Self { reader, examples, units, has_bare, has_prefix, are_addresses, are_round };
         let mut greatest = BTreeMap::new();
         for value in values {
-            numbers.are_addresses = numbers.are_addresses && is_address(value);
-            numbers.survive_floats = numbers.survive_floats && survives_float(value);
-            numbers.are_round = numbers.are_round && is_round(value);
-            let mut is_new = false;
-            let known = greatest.entry((shape(value), is_round(value))).or_insert_with(|| {
-                is_new = true;
-                value
-            });
-            *known = value.max(known);
-            if is_new {
-                let number = numbers.without_unit(value, said);
-                let reads = |spelling: &Spelling| numbers.read(&number, *spelling).is_some();
-                if greatest.len() > MOST_SHAPES || !spellings.iter().any(reads) {
-                    return None;
+            let known = match greatest.entry((shape(value), is_round(value))) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    let number = numbers.without_unit(value, said);
+                    spellings.iter().find_map(|spelling| numbers.read(&number, *spelling))?;
+                    new.insert(value)
                 }
-            }
+            };
+            *known = value.max(known);
         }
         numbers.examples =
             greatest.values().map(|example| numbers.without_unit(example, said)).collect();
-        (!numbers.examples.is_empty()).then_some(numbers)
+        (1..=MOST_SHAPES).contains(&numbers.examples.len()).then_some(numbers)
     }
 
     fn without_unit(&mut self, value: &[u8], said: Option<&str>) -> Vec<u8> {
@@ -268,43 +252,22 @@ impl<'c> Numbers<'c> {
         digits.any(|number| number.has_exponent || number.is_computed())
     }
 
-    /// The type that holds all values; text if none does. It is exact, unless printed floats are too far apart for a decimal.
+    /// The type that holds all values exactly; text if none does.
     pub(crate) fn ty(&self, point: u8) -> Type {
-        let digits: Vec<_> =
-            self.examples.iter().map(|example| Digits::of(example, point)).collect();
-        let most = |count: fn(&Digits) -> usize| digits.iter().map(count).max().unwrap_or(0);
-        let scale = most(|number| number.fraction);
-        if most(|number| number.whole) + scale > DECIMAL_DIGITS {
-            let fits_float = |number: &Digits| {
-                let limit =
-                    if number.fraction == 0 { FLOAT_DIGITS.start() } else { FLOAT_DIGITS.end() };
-                number.significant <= if number.has_exponent { PRINTED_DIGITS } else { *limit }
-            };
-            let is_printed = |number: &Digits| {
-                number.is_computed()
-                    || number.has_exponent && number.significant >= *FLOAT_DIGITS.start()
-            };
-            let is_numeric = most(|number| number.significant) <= DECIMAL_DIGITS
-                && (scale > 0 || digits.iter().any(|number| number.has_exponent));
-            return match digits.iter().all(fits_float)
-                && self.survive_floats
-                && digits.iter().any(is_printed)
-            {
-                true => Type::Float,
-                false if is_numeric => Type::Numeric(0),
-                false => Type::Text,
-            };
-        }
-        if digits.iter().any(|number| number.has_exponent) {
-            return Type::Decimal(scale as u8);
-        }
+        let digits = || self.examples.iter().map(|example| Digits::of(example, point));
+        let is_whole = self.scale(point) == 0 && !digits().any(|number| number.has_exponent);
         let fits_int = |number: &Vec<u8>| {
             let digits = number.iter().filter(|byte| byte.is_ascii_digit());
             String::from_iter(digits.map(|byte| char::from(*byte))).parse::<i64>().is_ok()
         };
-        match scale == 0 && self.examples.iter().all(fits_int) {
-            true => Type::Int,
-            false => Type::Decimal(scale as u8),
+        if is_whole && self.examples.iter().all(fits_int) {
+            Type::Int
+        } else if self.fit_decimals(point) {
+            Type::Decimal(self.scale(point))
+        } else if !is_whole && digits().all(|number| number.significant <= DECIMAL_DIGITS) {
+            Type::Numeric(0)
+        } else {
+            Type::Text
         }
     }
 }

@@ -18,7 +18,6 @@ use parquet::basic::LogicalType;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
-use parquet::schema::types::TypePtr;
 
 use crate::converter::Converter;
 use crate::error::{Unreadable, invalid};
@@ -79,23 +78,15 @@ impl Schema {
         let schema = metadata.file_metadata().schema_descr();
         let all = fields::all(schema, true)?;
         let (mut columns, mut structs, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-        let is_variant = |ty: &&TypePtr| {
+        let variants = Vec::from_iter(schema.root_schema().get_fields().iter().filter(|ty| {
             matches!(ty.get_basic_info().logical_type_ref(), Some(LogicalType::Variant(_)))
-        };
-        let variants = Vec::from_iter(
-            schema.root_schema().get_fields().iter().filter(is_variant).map(|ty| ty.name()),
-        );
-        left_out.extend(
-            variants
-                .iter()
-                .map(|name| format!("column '{name}' has the type VARIANT, which can't be read")),
-        );
-        let is_part = |name: &str| {
-            variants.iter().any(|own| {
-                name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-            })
-        };
-        for (name, field) in all.iter().filter(|(name, _)| !is_part(name)) {
+        }));
+        for (name, field) in &all {
+            let is_part = |own: &str| name == own || name.starts_with(&format!("{own}."));
+            if let Some(own) = variants.iter().map(|ty| ty.name()).find(|own| is_part(own)) {
+                left_out.push(format!("column '{own}' has the type VARIANT, which can't be read"));
+                continue;
+            }
             let types = field.leaves.clone().map(|leaf| values::usual_type(&schema.column(leaf)));
             match (&field.node, types.collect::<Result<Vec<_>, _>>()) {
                 (Node::Struct(_), types) => structs.extend(types.ok().map(|_| name.clone())),
@@ -244,26 +235,21 @@ fn footer(file: &File) -> Result<(ParquetMetaData, u64), Unreadable> {
     let reader = ParquetMetaDataReader::new();
     let metadata = reader.parse_and_finish(file).map_err(|error| damaged(&error))?;
     let bytes = file.metadata().map_err(|error| Unreadable(error.to_string()))?.len();
-    check_rows(&metadata, bytes)?;
-    let rows = claimed_rows(&metadata);
-    Ok((metadata, rows))
-}
-
-fn claimed_rows(metadata: &ParquetMetaData) -> u64 {
-    let rows = metadata.row_groups().iter().map(RowGroupMetaData::num_rows);
-    rows.map(|rows| u64::try_from(rows).unwrap_or(u64::MAX)).fold(0, u64::saturating_add)
+    count_rows(&metadata, bytes).map(|rows| (metadata, rows))
 }
 
 /// Refuses a file that claims more rows than files of its size have: it may be made to keep the
 /// cluster busy.
-fn check_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<(), Unreadable> {
-    let rows = claimed_rows(metadata);
+fn count_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<u64, Unreadable> {
+    let rows = metadata.row_groups().iter().map(RowGroupMetaData::num_rows);
+    let rows =
+        rows.map(|rows| u64::try_from(rows).unwrap_or(u64::MAX)).fold(0, u64::saturating_add);
     if rows / bytes.max(1) > MOST_RATIO {
         return Err(Unreadable(format!(
             "the file claims {rows} rows in {bytes} bytes, which can't be: make it again"
         )));
     }
-    Ok(())
+    Ok(rows)
 }
 
 /// Checks that a column of a row group can be read, and has a value or a null for each row.

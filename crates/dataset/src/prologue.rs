@@ -4,7 +4,7 @@ use cortado_engine::{Filler, TableSchema};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use cortado_engine::csv::{HeaderRead, ROW_END, Records, read_header_in};
+use cortado_engine::csv::{HeaderRead, ROW_END, Records, read_header};
 use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::error::Unreadable;
@@ -55,7 +55,7 @@ pub(super) fn read(
         }
     }
     let rest = &buffer[skipped..];
-    let read = read_header_in(&options.dialect(), rest, eof)
+    let read = read_header(&options.dialect(), rest, eof)
         .map_err(|error| Unreadable(error.to_string()))?;
     let HeaderRead::Header { fields, bytes, .. } = read else { return Ok(None) };
     let (fields, bytes) = if options.has_header() {

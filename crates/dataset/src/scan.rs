@@ -11,6 +11,7 @@ use super::listing::Listing;
 use super::source::Source;
 use super::{encoding, prologue};
 use crate::Error;
+use crate::error::Unreadable;
 
 /// Bytes of the text that are read at once while the header is longer than the sample.
 const HEADER_BYTES: u64 = 64 << 10;
@@ -102,19 +103,13 @@ fn header(root: &Path, name: &str, table: &TableSchema) -> Result<Scanned, Error
     if encoding::is_checked(&table.files) {
         encoding::check_sample(&path, sample, whole)?;
     }
-    let mut start = Vec::new();
-    let (mut read, mut eof) = (prologue::read((sample, whole), name, table), whole);
-    while !eof && read == Ok(None) {
-        if start.len() > 2 * limits::RECORD_BYTES {
-            return Err(Error::in_file(
-                &path,
-                format!("no header in the first {} bytes", start.len()),
-            ));
-        }
+    let failed = |why: Unreadable| Error::in_file(&path, why);
+    let (mut start, mut eof) = (Vec::new(), whole);
+    let mut found = prologue::read((sample, whole), name, table).map_err(failed)?;
+    while !eof && found.is_none() {
         eof = (source.read(&mut start, HEADER_BYTES)? as u64) < HEADER_BYTES;
-        read = prologue::read((&start, eof), name, table);
+        found = prologue::read((&start, eof), name, table).map_err(failed)?;
     }
-    let found = read.map_err(|error| Error::in_file(&path, error))?;
     let header = found.map(|found| found.header(source.sample(), table)).unwrap_or_default();
     let layout = table.bind_file(name, &header).map_err(|error| Error::in_file(&path, error))?;
     let layout = source.layout.unwrap_or(layout);

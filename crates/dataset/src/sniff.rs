@@ -5,7 +5,6 @@
 mod columns;
 mod delimiter;
 mod dialect;
-mod format;
 pub(crate) mod quotes;
 pub(crate) mod sample;
 pub(crate) mod separators;
@@ -16,7 +15,7 @@ mod units;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use cortado_engine::sql::{Doubt, Doubted};
+use cortado_engine::sql::Doubted;
 use cortado_engine::{Compression, Format, Plan, TableSchema};
 use encoding_rs::UTF_8;
 
@@ -108,7 +107,7 @@ fn of_table(root: &Path, mut table: TableSchema) -> Result<(&'static str, Findin
             separators::of_plan(&mut table, samples, &mut found)?;
         }
         Format::Ndjson => found.words.extend(columns::of_objects(&table, samples)?),
-        Format::Parquet => {}
+        Format::Parquet => columns::check_durations(root, &table, &look.listing.files)?,
     }
     // A header that does not fit is reported by the scan.
     let headers = match table.files.format {
@@ -129,7 +128,38 @@ impl Look {
     /// without columns stands for all columns that the files have.
     pub(crate) fn at(root: &Path, table: &mut TableSchema) -> Result<(Self, Findings), Error> {
         let listing = Listing::of(root, table)?;
-        let Files { format, samples, kinds } = Files::look(root, table, &listing.files)?;
+        let (mut samples, mut kinds, mut budget) = (Vec::new(), BTreeSet::new(), TAIL_BYTES);
+        // The format of the first file that is not empty.
+        let mut first: Option<(&str, Format)> = None;
+        for name in listing.files.iter().take(MOST_FILES) {
+            let (path, source) = (root.join(name), Source::text(root, name, table)?);
+            let format = source.format(&table.files)?;
+            if let (Some((other, known)), Some(format)) = (first, format)
+                && known != format
+            {
+                return Err(Error::BadInput(format!(
+                    "table {}: {other} is {}, and {name} is {}: make two tables of them",
+                    table.name,
+                    known.name(),
+                    format.name()
+                )));
+            }
+            first = first.or(format.map(|format| (name.as_str(), format)));
+            if format == Some(Format::Parquet) {
+                continue;
+            }
+            let ((text, whole), is_sheet) = (source.sample(), source.kind.sheet.is_some());
+            if encoding::is_checked(&table.files) {
+                encoding::check_sample(&path, text, whole)?;
+            }
+            kinds.extend(kind_words(&source.kind));
+            let text = text.to_vec();
+            // The last row serves only the doubt about a total, which `footer` ends.
+            let needs_tail = format == Some(Format::Csv) && table.files.footer.is_none();
+            let tail = needs_tail.then(|| source.tail(&mut budget)).flatten();
+            samples.push(Sample { name: name.clone(), text, whole, tail, is_sheet });
+        }
+        let format = first.map_or(table.files.format.unwrap_or_default(), |(_, format)| format);
         let mut found = Findings { words: kinds.into_iter().collect(), ..Findings::default() };
         if table.files.format.unwrap_or_default() != format {
             found.keys.push(("format", format.key().into()));
@@ -150,9 +180,7 @@ impl Look {
     ) -> &'static str {
         let (Self { listing, samples }, format) = (self, table.files.format.unwrap_or_default());
         if format == Format::Csv {
-            found
-                .doubts
-                .extend(total::find(table, samples).map(|why| Doubt::new(Doubted::Rows, why)));
+            total::find(table, samples).into_iter().for_each(|why| found.doubt(Doubted::Rows, why));
         }
         columns::of_headers(table, headers, found);
         if let Some(lines) = table.files.footer.filter(|lines| *lines > 0) {
@@ -167,53 +195,6 @@ impl Look {
         }
         let is_workbook = !samples.is_empty() && samples.iter().all(|sample| sample.is_sheet);
         if is_workbook { "Excel" } else { format.name() }
-    }
-}
-
-/// What the first bytes of a table's files tell, without the plan's columns.
-struct Files {
-    format: Format,
-    samples: Vec<Sample>,
-    /// Containers, compressions, encodings and line ends, if they are unusual.
-    kinds: BTreeSet<String>,
-}
-
-impl Files {
-    fn look(root: &Path, schema: &TableSchema, names: &[String]) -> Result<Self, Error> {
-        let (mut samples, mut kinds, mut budget) = (Vec::new(), BTreeSet::new(), TAIL_BYTES);
-        // The format of the first file that is not empty.
-        let mut first: Option<(&str, Format)> = None;
-        for name in names.iter().take(MOST_FILES) {
-            let (path, source) = (root.join(name), Source::text(root, name, schema)?);
-            let format =
-                format::of(&source, schema).map_err(|problem| Error::in_file(&path, problem))?;
-            if let (Some((other, known)), Some(format)) = (first, format)
-                && known != format
-            {
-                return Err(Error::BadInput(format!(
-                    "table {}: {other} is {}, and {name} is {}: make two tables of them",
-                    schema.name,
-                    known.name(),
-                    format.name()
-                )));
-            }
-            first = first.or(format.map(|format| (name.as_str(), format)));
-            if format == Some(Format::Parquet) {
-                continue;
-            }
-            let ((text, whole), is_sheet) = (source.sample(), source.kind.sheet.is_some());
-            if encoding::is_checked(&schema.files) {
-                encoding::check_sample(&path, text, whole)?;
-            }
-            kinds.extend(kind_words(&source.kind));
-            let text = text.to_vec();
-            // The last row serves only the doubt about a total, which `footer` ends.
-            let needs_tail = format == Some(Format::Csv) && schema.files.footer.is_none();
-            let tail = needs_tail.then(|| source.tail(&mut budget)).flatten();
-            samples.push(Sample { name: name.clone(), text, whole, tail, is_sheet });
-        }
-        let format = first.map_or(schema.files.format.unwrap_or_default(), |(_, format)| format);
-        Ok(Self { format, samples, kinds })
     }
 }
 

@@ -14,17 +14,17 @@ use std::time::SystemTime;
 use cortado_engine::{Compression, FileOptions, Format, Layout, TableSchema};
 use encoding_rs::{Encoding, UTF_8};
 
-use super::converter::Converted;
-use super::footer::WithoutFooter;
-use super::text::{self, LineFeeds, has_only_returns};
+use super::converter::{self, Converter};
+use super::footer::without_footer;
+use super::pieces::Stream;
+use super::text::{self, has_only_returns, with_line_feeds};
 use super::tidy::Form;
 use super::{archive, compressed, foreign, ndjson, parquet, workbook};
 use crate::Error;
+use crate::error::Unreadable;
 
 /// Bytes of the text that are looked at before anything else.
 pub(super) const SAMPLE_BYTES: usize = 64 << 10;
-
-type Stream = Box<dyn Read + Send>;
 
 /// The text of an open file.
 pub(super) struct Source {
@@ -32,7 +32,9 @@ pub(super) struct Source {
     path: PathBuf,
     /// The file on the disk, which may be its archive, and when that was written to last, as it was opened.
     stored: (PathBuf, Option<SystemTime>),
-    reader: Reader,
+    reader: Stream,
+    /// It stands in for the reader if the file is sent as columns.
+    converter: Option<Box<dyn Converter>>,
     /// The file, if its text can be read from any line on.
     plain: Option<Arc<File>>,
     /// Its length; in a zip archive the packed one.
@@ -63,11 +65,6 @@ pub(super) struct Kind {
     pub(super) form: Form,
 }
 
-enum Reader {
-    Text(Stream),
-    Converted(Converted),
-}
-
 impl Source {
     /// Opens the file of a table that has this name below the dataset's folder.
     ///
@@ -75,11 +72,28 @@ impl Source {
     /// If it can't be read or unpacked, or the plan names an unknown encoding. Of a Parquet file also
     /// if a column is missing or can't be read.
     pub(super) fn open(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
-        match table.files.format.unwrap_or_default() {
-            Format::Csv => Self::text(root, name, table),
-            Format::Ndjson => Self::text(root, name, table).map(|text| text.ndjson(name, table)),
-            Format::Parquet => Self::parquet(root, name, table),
-        }
+        let (source, converter): (_, Box<dyn Converter>) =
+            match table.files.format.unwrap_or_default() {
+                Format::Csv => return Self::text(root, name, table),
+                Format::Ndjson => {
+                    let mut source = Self::text(root, name, table)?;
+                    let text = std::mem::replace(&mut source.reader, Box::new(io::empty()));
+                    (
+                        Self { plain: None, start: 0, ..source },
+                        Box::new(ndjson::Lines::new(text, name, table)),
+                    )
+                }
+                Format::Parquet => {
+                    let (source, rows) =
+                        Self::parquet(root, name, |file| parquet::Rows::open(file, name, table))?;
+                    source.consumed.store(source.bytes, Ordering::Relaxed);
+                    (Self { layout: Some(rows.layout.clone()), ..source }, Box::new(rows))
+                }
+            };
+        Ok(match table.files.sends_columns() {
+            true => Self { converter: Some(converter), ..source },
+            false => Self { reader: converter::text(converter), ..source },
+        })
     }
 
     /// Opens a file or its archive, of which nothing is known yet. Also returns its name in the archive.
@@ -95,7 +109,8 @@ impl Source {
         let source = Self {
             path,
             stored: (stored, data.modified().ok()),
-            reader: Reader::Text(Box::new(io::empty())),
+            reader: Box::new(io::empty()),
+            converter: None,
             plain: None,
             bytes: data.len(),
             consumed: Arc::default(),
@@ -115,29 +130,15 @@ impl Source {
         Ok((source, file, member))
     }
 
-    /// The rows of this text, which is NDJSON. The sample stays.
-    fn ndjson(self, name: &str, table: &TableSchema) -> Self {
-        let text: Stream = match self.reader {
-            Reader::Text(text) => text,
-            Reader::Converted(text) => Box::new(text),
-        };
-        let reader = Reader::Converted(Converted::new(ndjson::Lines::new(text, name, table)));
-        Self { reader, plain: None, start: 0, ..self }
-    }
-
-    fn parquet(root: &Path, name: &str, table: &TableSchema) -> Result<Self, Error> {
+    fn parquet<T>(
+        root: &Path,
+        name: &str,
+        read: impl FnOnce(File) -> Result<T, Unreadable>,
+    ) -> Result<(Self, T), Error> {
         let (source, file, member) = Self::stored(root, name)?;
-        if member.is_some() {
-            return Err(Error::in_file(&source.path, parquet::packed_again("zip")));
-        }
-        let rows = parquet::Rows::open(file, name, table)
-            .map_err(|problem| Error::in_file(&source.path, problem))?;
-        source.consumed.store(source.bytes, Ordering::Relaxed);
-        Ok(Self {
-            layout: Some(rows.layout.clone()),
-            reader: Reader::Converted(Converted::new(rows)),
-            ..source
-        })
+        let read = member.map_or_else(|| read(file), |_| Err(parquet::packed_again("zip")));
+        let read = read.map_err(|problem| Error::in_file(&source.path, problem))?;
+        Ok((source, read))
     }
 
     /// The length of a file; in a zip archive the packed one.
@@ -150,12 +151,7 @@ impl Source {
 
     /// The columns and the number of rows of a Parquet file.
     pub(super) fn parquet_schema(root: &Path, name: &str) -> Result<parquet::Schema, Error> {
-        let (source, file, member) = Self::stored(root, name)?;
-        let schema = match member {
-            Some(_) => Err(parquet::packed_again("zip")),
-            None => parquet::Schema::of(&file),
-        };
-        schema.map_err(|problem| Error::in_file(&source.path, problem))
+        Ok(Self::parquet(root, name, |file| parquet::Schema::of(&file))?.1)
     }
 
     /// Opens a file as text, and looks at its first bytes.
@@ -227,7 +223,7 @@ impl Source {
         check(&sample[..sample.len().min(foreign::HEAD_BYTES)])?;
         let returns = has_returns(&sample, sample.len() < SAMPLE_BYTES, options);
         if returns {
-            text = Box::new(LineFeeds::new(text));
+            text = with_line_feeds(text);
         }
         let form = Form::of(&sample, options);
         (self.kind.encoding, self.kind.returns, self.kind.form) = (encoding, returns, form);
@@ -241,11 +237,10 @@ impl Source {
 
     fn take_text(&mut self, mut text: Stream, options: &FileOptions) -> io::Result<()> {
         if let Some(lines) = options.footer.filter(|lines| *lines > 0) {
-            text = Box::new(WithoutFooter::new(text, lines));
+            text = without_footer(text, lines);
         }
         let (sample, text) = peek(text, SAMPLE_BYTES)?;
-        (self.whole, self.sample, self.reader) =
-            (sample.len() < SAMPLE_BYTES, sample, Reader::Text(text));
+        (self.whole, self.sample, self.reader) = (sample.len() < SAMPLE_BYTES, sample, text);
         Ok(())
     }
 
@@ -276,8 +271,28 @@ impl Source {
         file.seek(SeekFrom::Start(offset)).map_err(failed)?;
         let mut text = BufReader::new(file);
         text.skip_until(b'\n').map_err(failed)?;
-        self.reader = Reader::Text(self.kind.form.tidy(Box::new(text)));
+        self.reader = self.kind.form.tidy(Box::new(text));
         Ok(true)
+    }
+
+    /// The format of a text, by its first bytes unless the options say it; `None` if it is empty.
+    ///
+    /// # Errors
+    /// If it is a packed Parquet file.
+    pub(super) fn format(&self, options: &FileOptions) -> Result<Option<Format>, Error> {
+        let Kind { is_in_zip, compression, form, .. } = self.kind;
+        Ok(if options.format.is_some() || options.says_csv() {
+            Some(options.format.unwrap_or_default())
+        } else if !parquet::is_parquet(&self.sample) {
+            let is_json = form == Form::Json || ndjson::is_json(&self.sample, options);
+            let is_empty = self.whole && self.sample.trim_ascii().is_empty();
+            (!is_empty).then_some(if is_json { Format::Ndjson } else { Format::Csv })
+        } else if is_in_zip || compression != Compression::None {
+            let archive = if is_in_zip { "zip" } else { compression.name() };
+            return Err(Error::in_file(&self.path, parquet::packed_again(archive)));
+        } else {
+            Some(Format::Parquet)
+        })
     }
 
     /// The first bytes of the text before it is converted, and whether they are all. Of a Parquet file
@@ -291,7 +306,7 @@ impl Source {
     /// # Errors
     /// If the file can't be read, unpacked or decoded.
     pub(super) fn read(&mut self, buffer: &mut Vec<u8>, most: u64) -> Result<usize, Error> {
-        let read = self.reader().take(most).read_to_end(buffer);
+        let read = (&mut self.reader).take(most).read_to_end(buffer);
         read.map_err(|source| Error::reading(&self.path, source))
     }
 
@@ -300,7 +315,7 @@ impl Source {
     pub(super) fn fill(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
         let mut end = 0;
         while end < buffer.len() {
-            match self.reader().read(&mut buffer[end..]) {
+            match self.reader.read(&mut buffer[end..]) {
                 Ok(0) => break,
                 Ok(read) => end += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -310,20 +325,14 @@ impl Source {
         Ok(end)
     }
 
-    fn reader(&mut self) -> &mut dyn Read {
-        match &mut self.reader {
-            Reader::Text(reader) => reader,
-            Reader::Converted(reader) => reader,
-        }
-    }
-
     /// The next batch of a file that is converted to columns, and its number of lines.
     ///
     /// # Errors
     /// Like [`Source::read`].
     pub(super) fn columns(&mut self, target: usize) -> Result<Option<(Vec<u8>, u32)>, Error> {
-        let Reader::Converted(converted) = &mut self.reader else { return Ok(None) };
-        converted.batch(target).map_err(|source| Error::reading(&self.path, source))
+        let Some(converter) = &mut self.converter else { return Ok(None) };
+        converter::batch(&mut **converter, target)
+            .map_err(|source| Error::reading(&self.path, source))
     }
 
     /// Whether nothing was written to the file since it was opened.

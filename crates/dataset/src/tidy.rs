@@ -1,19 +1,14 @@
 //! Takes out of a text what programs put between its rows, so that each row of a table is one record or one line.
 
 mod extended_log;
-mod marks;
 mod objects;
 
 use std::io::Read;
 
 use cortado_engine::FileOptions;
 
-use self::extended_log::ExtendedLog;
-use self::marks::WithoutMarks;
-use self::objects::OnLines;
 use crate::ndjson;
-
-type Stream = Box<dyn Read + Send>;
+use crate::pieces::{CHUNK_BYTES, Stream, from_fn};
 
 /// What a text is, beyond its encoding and its line ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,9 +39,9 @@ impl Form {
     pub(super) fn tidy(self, text: Stream) -> Stream {
         match self {
             Self::Untouched => text,
-            Self::Records => Box::new(WithoutMarks::new(text)),
-            Self::Json => Box::new(OnLines::new(text)),
-            Self::Log => Box::new(ExtendedLog::new(WithoutMarks::new(text))),
+            Self::Records => without_marks(text),
+            Self::Json => objects::on_lines(text),
+            Self::Log => extended_log::as_table(without_marks(text)),
         }
     }
 
@@ -58,6 +53,31 @@ impl Form {
             Self::Log => false,
         }
     }
+}
+
+/// A text without the byte-order marks at the starts of its lines. Files that were joined bring them along.
+fn without_marks(mut text: Stream) -> Stream {
+    const MARK: &[u8] = "\u{feff}".as_bytes();
+    let mut is_line_start = true;
+    from_fn(move |piece| {
+        let read = (&mut text).take(CHUNK_BYTES as u64).read_to_end(piece)?;
+        // No piece ends within a mark.
+        let missing = (1..MARK.len())
+            .find(|len| piece.ends_with(&MARK[..*len]))
+            .map_or(0, |len| MARK.len() - len);
+        (&mut text).take(missing as u64).read_to_end(piece)?;
+        if memchr::memmem::find(piece, MARK).is_some() {
+            for mut line in std::mem::take(piece).split_inclusive(|byte| *byte == b'\n') {
+                while let Some(rest) = line.strip_prefix(MARK).filter(|_| is_line_start) {
+                    line = rest;
+                }
+                piece.extend_from_slice(line);
+                is_line_start = line.last().is_none_or(|last| *last == b'\n');
+            }
+        }
+        is_line_start = piece.last().map_or(is_line_start, |last| *last == b'\n');
+        Ok(read > 0)
+    })
 }
 
 #[cfg(test)]
@@ -83,7 +103,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn marks_go_only_at_the_starts_of_lines(text in "[a\n\u{feff}\u{fefe}\u{ff21}]{0,30}", piece in 1..9_u64) {
+        fn marks_go_only_at_the_starts_of_lines(text in "[a\n\u{feff}\u{fefe}\u{ff21}]{0,30}", before in 0..20_usize, piece in 999..9_999_u64) {
+            let text = "x".repeat(CHUNK_BYTES - before) + &text;
             let expected = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}'));
             prop_assert_eq!(tidied(&text, Form::Records, piece).unwrap(), String::from_iter(expected));
         }
@@ -106,7 +127,18 @@ mod tests {
         let read = |text| tidied(text, Form::Json, 99);
         let array = "[\n {\"a\": [1,\n2]},\n {\"b\": \"],\"}, {}\n]\n[ ]";
         assert_eq!(read(array).unwrap(), "\n{\"a\": [1,2]}\n\n{\"b\": \"],\"}\n{}\n");
-        assert!(read("[{}, {}").unwrap_err().to_string().contains("has no end"));
+        for cut in ["[{}, {}", "[{}, {\"a\":", "[{}, {\"a\":\"x}, {}]"] {
+            assert!(read(cut).unwrap_err().to_string().contains("has no end"), "{cut}");
+        }
+    }
+
+    #[test]
+    fn a_broken_line_hides_no_objects() {
+        let read = |text| tidied(text, Form::Json, 99);
+        for text in ["{}\n{\"a\":5,}{}{}", "{}\n# rows {\n {}\n", "{}\n{\"a\":\"x\n {}\n{}"] {
+            assert!(read(text).unwrap_err().to_string().starts_with("line 2: broken"), "{text}");
+        }
+        assert_eq!(read("{\"a\":[{},{\n{}").unwrap(), "{\"a\":[{},{\n{}\n");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use cortado_engine::csv::Dialect;
 use cortado_engine::{ColumnSchema, TableSchema};
 
 use crate::error::invalid;
-use crate::piped::piped;
+use crate::pieces::piped;
 use crate::text::is_bool;
 use crate::{archive, compressed, foreign, names};
 

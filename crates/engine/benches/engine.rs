@@ -128,7 +128,8 @@ fn batches(criterion: &mut Criterion) {
         (&groups, 0, accounts()),
     ] {
         let name = &plan.tables()[table].name;
-        let header = read_header(text.as_bytes(), true).expect("a header");
+        let header = read_header(&cortado_engine::csv::Dialect::default(), text.as_bytes(), true)
+            .expect("a header");
         let cortado_engine::csv::HeaderRead::Header { fields, bytes, .. } = header else {
             panic!("the header is whole")
         };

@@ -4,6 +4,6 @@ mod spreadsheet;
 
 pub use cortado_formats::csv::{
     Cut, Cutter, Dialect, HeaderRead, HeaderReadError, ROW_END, Records, ResultRow, ResultRows,
-    Row, Survey, read_header, read_header_in,
+    Row, Survey, read_header,
 };
 pub use spreadsheet::FormulaGuard;

@@ -60,10 +60,10 @@ proptest! {
 
     #[test]
     fn headers_do_not_depend_on_chunks(text in "[ab,\"\n\r]{0,20}") {
-        let whole = read_header(text.as_bytes(), true);
+        let whole = read_header(&cortado_engine::csv::Dialect::default(), text.as_bytes(), true);
         let mut last = Ok(HeaderRead::NeedMore);
         for len in 0..=text.len() {
-            last = read_header(&text.as_bytes()[..len], len == text.len());
+            last = read_header(&cortado_engine::csv::Dialect::default(), &text.as_bytes()[..len], len == text.len());
             if last != Ok(HeaderRead::NeedMore) {
                 break;
             }
@@ -145,19 +145,32 @@ fn lines_at_the_limit_are_kept_apart_from_the_next() {
 
 #[test]
 fn headers_are_read_with_everything_exports_do() {
-    let read = |bytes: &[u8]| match read_header(bytes, true) {
-        Ok(HeaderRead::Header { fields, bytes, lines }) => (fields.join("|"), bytes, lines),
-        other => panic!("{other:?}"),
-    };
+    let read =
+        |bytes: &[u8]| match read_header(&cortado_engine::csv::Dialect::default(), bytes, true) {
+            Ok(HeaderRead::Header { fields, bytes, lines }) => (fields.join("|"), bytes, lines),
+            other => panic!("{other:?}"),
+        };
     assert_eq!(read(b"a,b\n1,2"), ("a|b".into(), 4, 1));
     assert_eq!(read(b"a,\"b,\"\"c\" \r\n1"), ("a|b,\"c".into(), 12, 1));
     assert_eq!(read(b"\n\r\n\"x\ny\",b\n"), ("x\ny|b".into(), 11, 4));
     assert_eq!(read(b"a,b"), ("a|b".into(), 3, 0));
     assert_eq!(read(b""), (String::new(), 0, 0));
     assert_eq!(read(b"\n\n"), (String::new(), 2, 2));
-    assert_eq!(read_header(b"a,b", false), Ok(HeaderRead::NeedMore));
-    assert_eq!(read_header(b"a,\"b\n", true), Err(HeaderReadError::Unclosed));
-    assert_eq!(read_header(b"a,\xff\n", true), Err(HeaderReadError::NotUtf8));
+    assert_eq!(
+        read_header(&cortado_engine::csv::Dialect::default(), b"a,b", false),
+        Ok(HeaderRead::NeedMore)
+    );
+    assert_eq!(
+        read_header(&cortado_engine::csv::Dialect::default(), b"a,\"b\n", true),
+        Err(HeaderReadError::Unclosed)
+    );
+    assert_eq!(
+        read_header(&cortado_engine::csv::Dialect::default(), b"a,\xff\n", true),
+        Err(HeaderReadError::NotUtf8)
+    );
     let long = vec![b'x'; RECORD_BYTES + 1];
-    assert_eq!(read_header(&long, false), Err(HeaderReadError::TooLong));
+    assert_eq!(
+        read_header(&cortado_engine::csv::Dialect::default(), &long, false),
+        Err(HeaderReadError::TooLong)
+    );
 }

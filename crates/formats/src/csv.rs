@@ -1,7 +1,7 @@
 //! CSV: RFC 4180 with the additions of real exports, in any [`Dialect`]. Clients cut files with it,
 //! and nodes decode batches with it.
 //!
-//! A byte-order mark is skipped, lines end in CRLF or LF or at the end of the file, blank lines are
+//! Lines end in CRLF or LF or at the end of the file, blank lines are
 //! not records, and a quote opens a quoted field only at the start of a field.
 //!
 //! A record with text after a closing quote, or with a quote that is never closed, is *malformed*. It costs its first
@@ -24,7 +24,7 @@ pub use converted::REJECT_ROW_BYTES;
 pub use converted::{ROW_END, Row};
 pub use cutter::{Cut, Cutter};
 pub use dialect::Dialect;
-pub use header::{HeaderRead, HeaderReadError, read_header, read_header_in};
+pub use header::{HeaderRead, HeaderReadError, read_header};
 pub(crate) use quoted::Quoted;
 pub use records::Records;
 pub use result::{ResultRow, ResultRows};

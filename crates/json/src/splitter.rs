@@ -4,7 +4,7 @@
 //! |---|---|
 //! | NDJSON | each line as it is, also a blank or broken one, and with the CR of a CRLF |
 //! | an indented object; objects in a row; a JSON text sequence (RFC 7464) | one for each object |
-//! | an array | one for each element, and [`UNCLOSED`] if the array is not closed |
+//! | an array | one for each element, and `[` if the array is not closed |
 //! | a broken value | one, with the deeper-indented lines that continue the value |
 //!
 //! The splitter drops nothing but separators: what is no object becomes a line that its reader rejects. The lines depend
@@ -24,8 +24,6 @@ use broken::{Broken, Context};
 use line_ends::{BOM, LineEnds, RS};
 use scanner::{Scanned, Scanner};
 
-/// The line that stands for the missing end of an array.
-pub const UNCLOSED: &[u8] = b"[";
 /// The look-ahead for a value that is known to be broken: enough to see that it is an array of objects.
 const DOOMED_BYTES: usize = 16;
 
@@ -48,8 +46,19 @@ pub trait Sink {
     /// Takes an object, which may span lines. If it has its lines to itself, it keeps the blanks around it.
     fn object(&mut self, number: u64, text: &[u8]);
 
-    /// Takes a line that is blank or broken. It `is_complete` if all its brackets are closed, and nothing is cut off.
-    fn other(&mut self, number: u64, line: &[u8], is_complete: bool);
+    /// Takes a line that is blank or broken.
+    fn other(&mut self, number: u64, line: &[u8], end: End);
+}
+
+/// How text ends that is no object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// All its brackets and strings are closed.
+    Closed,
+    /// Some are open, or it is cut.
+    Open,
+    /// It is an array that is not closed, or an open element. Further elements may be missing, or be a part of it.
+    OpenArray,
 }
 
 type Out<'o> = dyn Sink + 'o;
@@ -205,7 +214,7 @@ impl Splitter {
         match rest.first() {
             None | Some(b'\n') => {
                 if self.is_line_start && self.array.is_none() {
-                    out.other(self.line, &text[..at], false);
+                    out.other(self.line, &text[..at], End::Closed);
                 }
                 self.is_line_start = true;
                 Some(text.len().min(at + 1))
@@ -259,7 +268,7 @@ impl Splitter {
     /// Ends an array that is not closed. Its bracket becomes a line, because elements may be missing.
     fn leave_array(&mut self, out: &mut Out<'_>) {
         if let Some(array) = self.array.take() {
-            out.other(array.line, UNCLOSED, false);
+            out.other(array.line, b"[", End::OpenArray);
         }
         self.state = GAP;
     }
@@ -359,7 +368,12 @@ impl Splitter {
         }
         let Context { line, is_line_start, is_element, .. } = broken.context;
         let is_open = broken.is_open();
-        out.other(line, &broken.text, !is_open && !broken.is_cut());
+        let end = match is_open {
+            true if is_element => End::OpenArray,
+            false if !broken.is_cut() => End::Closed,
+            _ => End::Open,
+        };
+        out.other(line, &broken.text, end);
         let hides_objects = !is_line_start && (is_open || !is_element);
         if broken.is_cut() && (hides_objects || self.limits.has_wrappers) {
             self.overflow.get_or_insert(line);

@@ -67,7 +67,7 @@ fn read(
     spelling: Spelling,
     rounds: bool,
 ) -> Result<i128, NumberError> {
-    let (negative, rest) = match field {
+    let (negative, rest) = match spelling.without_dash(field) {
         [b'-', rest @ ..] => (true, rest),
         [b'+', rest @ ..] => (false, rest),
         field => match unusual_negative(field).filter(|_| !rounds) {
@@ -251,8 +251,8 @@ mod tests {
 
     #[test]
     fn separators_stand_where_they_belong() {
-        let european = Spelling { decimal: b',', thousands: Some('.'), is_lenient: false };
-        let spaced = Spelling { decimal: b',', thousands: Some('\u{a0}'), is_lenient: false };
+        let european = Spelling { decimal: b',', thousands: Some('.'), ..Spelling::PLAIN };
+        let spaced = Spelling { decimal: b',', thousands: Some('\u{a0}'), ..Spelling::PLAIN };
         for (field, spelling, expected) in [
             ("1.234.567,89", european, Ok(123_456_789)),
             ("-1.234,5", european, Ok(-123_450)),

@@ -44,6 +44,7 @@ pub fn parts(packed: i64) -> (i128, i16) {
 
 /// Reads a number in any spelling as the nearest float, packed.
 pub fn parse(field: &[u8], spelling: Spelling) -> Result<i64, NumberError> {
+    let field = spelling.without_dash(field);
     if let Some(rest) =
         unusual_negative(field).filter(|rest| rest.first().is_some_and(u8::is_ascii_digit))
     {
@@ -135,7 +136,7 @@ mod tests {
             let read = parse(field.as_bytes(), Spelling::PLAIN).map(text);
             assert_eq!(read.as_deref(), expected.as_deref(), "{field}");
         }
-        let european = Spelling { decimal: b',', thousands: Some('.'), is_lenient: false };
+        let european = Spelling { decimal: b',', thousands: Some('.'), ..Spelling::PLAIN };
         assert_eq!(parse(b"-1.234.567,5e-1", european).map(text).as_deref(), Ok("-123456.75"));
         assert_eq!(parse(b"1234.5", european), Err(NumberError::Malformed));
         assert_eq!(parse(b"nan", european), Err(NumberError::NotFinite));

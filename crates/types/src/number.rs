@@ -53,11 +53,19 @@ pub struct Spelling {
     pub thousands: Option<char>,
     /// Whether groups may be Indian ones (`12,34,567`), and a decimal may have the noise of a float.
     pub is_lenient: bool,
+    /// Whether a dash behind the point stands for no cents, as in `10,-`. Otherwise it is a minus.
+    pub has_dash: bool,
 }
 
 impl Spelling {
     /// A point before fractional digits, and nothing between thousands.
-    pub const PLAIN: Self = Self { decimal: b'.', thousands: None, is_lenient: false };
+    pub const PLAIN: Self =
+        Self { decimal: b'.', thousands: None, is_lenient: false, has_dash: false };
+
+    /// A field without a dash that stands for no cents.
+    pub(crate) fn without_dash(self, field: &[u8]) -> &[u8] {
+        field.strip_suffix(&[self.decimal, b'-']).filter(|_| self.has_dash).unwrap_or(field)
+    }
 }
 
 /// The rest of a number that is negative, as spreadsheets and accounting programs write some: with a typographic

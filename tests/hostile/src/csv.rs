@@ -46,7 +46,8 @@ pub fn check(bytes: &[u8]) {
 
 /// The columns in the header; the plan's columns if the header is useless.
 fn header(plan: &Plan, table: usize, file: &[u8]) -> (Layout, usize, u64) {
-    if let Ok(HeaderRead::Header { fields, bytes, lines }) = read_header(file, true)
+    if let Ok(HeaderRead::Header { fields, bytes, lines }) =
+        read_header(&cortado_engine::csv::Dialect::default(), file, true)
         && let Ok(layout) = plan.bind_header(table, &fields)
     {
         return (layout, bytes, lines + 1);

@@ -50,7 +50,10 @@ fn run(plan: &Plan) {
     }
     for report in compute_all(&stages, &scan, &space).unwrap().reports {
         let file = report.load().unwrap();
-        assert!(matches!(read_header(&file.bytes, true), Ok(HeaderRead::Header { .. })));
+        assert!(matches!(
+            read_header(&cortado_engine::csv::Dialect::default(), &file.bytes, true),
+            Ok(HeaderRead::Header { .. })
+        ));
     }
 }
 

@@ -168,7 +168,7 @@ const DECODERS: &[Decoder] = &[
         check: "csv",
         skip: 6,
         factor: 100,
-        run: |bytes| drop(read_header(bytes, true)),
+        run: |bytes| drop(read_header(&cortado_engine::csv::Dialect::default(), bytes, true)),
     },
     Decoder {
         name: "plan",

@@ -138,7 +138,9 @@ fn cut(
     batches: &mut Vec<(BatchHeader, Bytes)>,
 ) -> Vec<String> {
     let bytes = Bytes::copy_from_slice(text.as_bytes());
-    let Ok(HeaderRead::Header { fields, bytes: mut at, lines }) = read_header(&bytes, true) else {
+    let Ok(HeaderRead::Header { fields, bytes: mut at, lines }) =
+        read_header(&cortado_engine::csv::Dialect::default(), &bytes, true)
+    else {
         unreachable!("the generated header is a line");
     };
     let mut line = lines + 1;

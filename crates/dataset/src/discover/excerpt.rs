@@ -6,8 +6,8 @@ use std::path::Path;
 
 use cortado_engine::TableSchema;
 use cortado_protocol::limits::RECORD_BYTES;
+use serde::{Deserialize, Serialize};
 
-use super::depth::Depth;
 use crate::Error;
 use crate::ndjson::LINE_BYTES;
 use crate::source::{SAMPLE_BYTES, Source};
@@ -24,6 +24,18 @@ const SAMPLED_FILES: usize = 16;
 /// The guess at how much an archive grows, where nothing can be measured.
 const USUAL_RATIO: u64 = 5;
 
+/// The rows from which types are guessed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// Pieces of large files, unless they leave a doubt.
+    #[default]
+    Sample,
+    /// Every row.
+    AllRows,
+    /// Every row, after a job has failed with a value. Then NaN in Parquet is null.
+    AfterMisfit,
+}
+
 /// Lines of a file.
 pub(super) struct Piece {
     pub(super) text: Vec<u8>,
@@ -35,32 +47,21 @@ pub(super) struct Piece {
     pub(super) is_last: bool,
 }
 
-/// The rows of a piece, and how many of its bytes were read for them.
-pub(super) struct Counted {
-    pub(super) rows: u64,
-    pub(super) bytes: usize,
-}
-
-/// What the pieces tell about all files.
-pub(super) struct Coverage {
-    pub(super) rows: u64,
-    pub(super) is_whole: bool,
-}
-
 /// Hands pieces of `files`, which are names with sizes, to `count`. It gets the file's number, and returns the rows
-/// in the piece. The files with the `needed` numbers are sampled in any case.
+/// in the piece and their bytes. The files with the `needed` numbers are sampled in any case. Returns about how many rows there are,
+/// and whether all were seen.
 pub(super) fn read(
     (root, table): (&Path, &TableSchema),
     files: &[(&str, u64)],
     needed: BTreeSet<usize>,
     depth: Depth,
-    mut count: impl FnMut(usize, &Piece) -> Counted,
-) -> Result<Coverage, Error> {
+    mut count: impl FnMut(usize, &Piece) -> (u64, usize),
+) -> Result<(u64, bool), Error> {
     if depth != Depth::Sample {
         let rows = files.iter().enumerate().map(|(file, (name, _))| {
             read_all(Source::text(root, name, table)?, |piece| count(file, piece))
         });
-        return Ok(Coverage { rows: rows.sum::<Result<_, _>>()?, is_whole: true });
+        return Ok((rows.sum::<Result<_, _>>()?, true));
     }
     let all_bytes = files.iter().map(|(_, bytes)| *bytes).fold(0, u64::saturating_add);
     let is_small = all_bytes <= WHOLE_BYTES;
@@ -78,22 +79,25 @@ pub(super) fn read(
             false => SAMPLED_BYTES / chosen.len() as u64,
         };
         let (pieces, text_bytes) = pieces(Source::text(root, name, table)?, share)?;
-        let seen: u64 = pieces.iter().map(|piece| count(*file, piece).rows).sum();
+        let seen: u64 = pieces.iter().map(|piece| count(*file, piece).0).sum();
         let seen_bytes: usize = pieces.iter().map(|piece| piece.text.len()).sum();
         rows += seen as f64 * text_bytes as f64 / seen_bytes.max(1) as f64;
         bytes += size;
         is_whole &= pieces.iter().all(|piece| piece.is_first && piece.is_last);
     }
-    Ok(Coverage { rows: (rows * all_bytes as f64 / bytes.max(1) as f64).round() as u64, is_whole })
+    Ok(((rows * all_bytes as f64 / bytes.max(1) as f64).round() as u64, is_whole))
 }
 
 /// Hands all of a file to `count`. Each piece begins with the first row that is not read yet.
-fn read_all(mut source: Source, mut count: impl FnMut(&Piece) -> Counted) -> Result<u64, Error> {
+fn read_all(
+    mut source: Source,
+    mut count: impl FnMut(&Piece) -> (u64, usize),
+) -> Result<u64, Error> {
     let (mut piece, mut all) =
         (Piece { text: Vec::new(), is_first: true, line: Some(1), is_last: false }, 0);
     while !piece.is_last {
         piece.is_last = (source.read(&mut piece.text, WHOLE_BYTES)? as u64) < WHOLE_BYTES;
-        let Counted { rows, mut bytes } = count(&piece);
+        let (rows, mut bytes) = count(&piece);
         // No job takes so long a row.
         if bytes == 0 && piece.text.len() > LINE_BYTES {
             bytes = memchr::memchr(b'\n', &piece.text).map_or(piece.text.len(), |end| end + 1);

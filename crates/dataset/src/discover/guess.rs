@@ -4,7 +4,7 @@ mod choice;
 mod chooser;
 mod reasons;
 
-use cortado_engine::sql::{Doubt, Doubted, FileTable};
+use cortado_engine::sql::{Doubted, FileRemarks, FileTable};
 use cortado_engine::{TableSchema, Type, is_code};
 
 use self::choice::Choice;
@@ -13,23 +13,18 @@ use self::reasons::Reasons;
 use super::columns::{Column, Contents};
 use super::given::{Given, Wanted};
 use super::separators::Separators;
-use super::times;
+use super::{lookalikes, times};
 use crate::Error;
 use crate::numbers::{Numbers, any_number};
 use crate::parquet::Shape;
 use crate::sniff::sample::Findings;
 use crate::sniff::separators::{spellings, two_readings};
 
-/// The names and types of all columns.
-pub(super) struct Guess {
-    pub(super) columns: Vec<(String, toml::Value)>,
-    /// The columns that are texts because of a value such as `007`, each with that value.
-    pub(super) codes: Vec<(String, String)>,
-    /// Whether more rows may give other types, even if no value contradicts these.
-    pub(super) is_in_doubt: bool,
-}
+/// The name and the description of each column.
+pub(super) type Described = Vec<(String, toml::Value)>;
 
-/// Guesses the types that are not given. `files` are the names of all files. The table gets the spelling and the units of its numbers.
+/// Guesses the types that are not given; `None` if they take more rows. `files` are the names of all files. The table gets
+/// the spelling and the units of its numbers.
 ///
 /// # Errors
 /// If the user says that a column has numbers or times, and they can be read in two ways.
@@ -38,7 +33,7 @@ pub(super) fn types(
     contents: &Contents,
     (given, files): (&Given<'_>, &[String]),
     found: &mut Findings,
-) -> Result<Guess, Error> {
+) -> Result<Option<(Described, FileRemarks)>, Error> {
     let (reader, columns) = (any_number()?, contents.columns.all());
     let spellings = spellings(table);
     let as_numbers = |column: &Column| {
@@ -61,12 +56,14 @@ pub(super) fn types(
         days: times::evident_days(columns.iter().map(Column::values)),
         is_in_doubt: separators.is_in_doubt,
         files,
-        doubts: &mut found.doubts,
-        notes: Vec::new(),
+        found,
     };
     let (mut types, mut codes) = (Vec::new(), Vec::new());
     for ((column, numbers), own) in columns.iter().zip(&numbers).zip(separators.columns) {
         let name = &column.name;
+        if let Some(why) = reasons::durations(column, given.of(name).is_some()) {
+            chooser.doubt(column, &why);
+        }
         if let Some(described) = of_nested(column).filter(|_| given.of(name).is_none()) {
             types.push((name.clone(), described));
             continue;
@@ -79,17 +76,14 @@ pub(super) fn types(
                 .map_err(|why| Error::BadInput(column.sentence(&why, files)))?,
             None => chooser.guess(column, spelled),
         };
-        if let Some(why) = reasons::durations(column, given.of(name).is_some()) {
-            chooser.doubt(column, &why);
-        }
         let said = said.iter().rfind(|(other, _)| other == name).map(|(_, unit)| unit);
         let unit = said.or_else(|| numbers.as_ref()?.units.first()).filter(|_| choice.is_number);
         if let Some(unit) = unit.filter(|unit| !unit.is_empty()) {
-            found.words.push(format!("'{name}' in {unit}"));
+            chooser.found.words.push(format!("'{name}' in {unit}"));
             table.files.units.push((name.clone(), unit.clone()));
         }
         let is_open = given.of(name).is_none() && column.declared.is_none();
-        let mut keys = nulls(column, &choice, &mut found.words);
+        let mut keys = nulls(column, &choice, &mut chooser.found.words);
         if let (Some(numbers), Ok((point, thousands)), true) = (numbers, &own, choice.is_number) {
             // Only all rows show whether each file has its own evidence.
             chooser.is_in_doubt |= files.len() > 1 && (*point == b',' || thousands.is_some());
@@ -98,7 +92,7 @@ pub(super) fn types(
                 numbers.in_doubt(&spellings).filter(|value| is_of_text && value.contains(point));
             if let Some(value) = value.filter(|_| !is_point_said) {
                 let message = column.sentence(&two_readings(value), files);
-                chooser.doubts.push(Doubt::new(Doubted::Integers(name.clone()), message));
+                chooser.found.doubt(Doubted::Integers(name.clone()), message);
             }
         }
         chooser.is_in_doubt |= files.len() > 1 && choice.format.is_some();
@@ -128,11 +122,11 @@ pub(super) fn types(
                 Choice::from(Type::Int).described(toml::Table::new()),
             );
         }
-        if is_open
-            && column.is_quoted
-            && choice.is_number
-            && numbers.as_ref().is_some_and(|numbers| !numbers.are_amounts())
-        {
+        let is_rewritten = is_open && column.has_text_cells && choice.rewrites(column);
+        let is_code_cell = is_rewritten && column.values().flatten().all(u8::is_ascii_digit);
+        let is_long =
+            is_open && column.is_quoted && numbers.as_ref().is_some_and(|own| !own.are_amounts());
+        if is_long && choice.is_number || is_rewritten && !is_code_cell {
             // With this key, a query that needs the text gets it.
             keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
         }
@@ -143,21 +137,14 @@ pub(super) fn types(
         } else if is_open && is_empty {
             keys.insert("empty".to_owned(), true.into());
         }
-        let described = match is_open && column.has_text_cells && choice.rewrites(column) {
-            true if column.values().all(|value| value.iter().all(u8::is_ascii_digit)) => {
-                keep_text(choice, keys)
-            }
-            true => {
-                // With this key, a query that needs the text gets it.
-                keys.entry("null").or_insert_with(|| toml::Value::Array(Vec::new()));
-                choice.described(keys)
-            }
-            false => choice.described(keys),
-        };
+        let described = if is_code_cell { keep_text(choice, keys) } else { choice.described(keys) };
         types.push((name.clone(), described));
     }
-    found.words.append(&mut chooser.notes);
-    Ok(Guess { columns: types, codes, is_in_doubt: chooser.is_in_doubt })
+    let currencies = columns.iter().filter(|column| lookalikes::has_currencies(column));
+    let currencies = currencies.map(|column| column.name.clone()).collect();
+    let remarks =
+        FileRemarks { codes, currencies, structs: contents.structs.clone(), doubts: Vec::new() };
+    Ok((contents.is_whole || !chooser.is_in_doubt && !types.is_empty()).then_some((types, remarks)))
 }
 
 /// The key with the words that are null in a column, if it needs one.

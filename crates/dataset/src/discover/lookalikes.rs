@@ -2,21 +2,10 @@
 
 use super::columns::Column;
 
-/// The first letters of the months in English, German, French and Spanish.
-const MONTHS: &str = "jan feb mar apr may jun jul aug sep oct nov dec mär mrz mai okt dez fév avr jui aoû déc ene abr ago dic";
-const FULL_MONTHS: [&str; 11] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
+/// The months in English, German, French and Spanish. Three letters or more stand for one.
+const MONTHS: &str = "january february march april may june july august september october november december \
+    januar februar märz mrz mai juni juli oktober dezember janvier février mars avril juin juillet août septembre \
+    octobre novembre décembre enero febrero marzo abril mayo junio julio agosto septiembre octubre noviembre diciembre";
 /// The codes of the most traded currencies.
 const CURRENCIES: &str = "USD EUR JPY GBP CNY AUD CAD CHF HKD SGD SEK KRW NOK NZD INR MXN TWD ZAR BRL DKK PLN THB ILS IDR CZK AED TRY HUF";
 /// Most characters beside the number of an amount, as in `- 12.50 CR`.
@@ -35,20 +24,23 @@ pub(super) fn is_date(value: &[u8]) -> bool {
     let words =
         Vec::from_iter(text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()));
     let is_month =
-        |word: &&str| word.len() <= 10 && MONTHS.split(' ').any(|month| word.starts_with(month));
-    // Bills are often for a month.
-    match (&words[..], &numbers[..]) {
-        ([month], [year]) if is_month(month) && text.contains([' ', '-', '/']) => {
-            return is_year(year) && (month.len() == 3 || FULL_MONTHS.contains(month));
+        |word: &&str| word.len() > 2 && MONTHS.split(' ').any(|month| month.starts_with(word));
+    // A weekday may stand before the month, and `am` and a zone behind the time. Bills are often for a month.
+    let has_month = words.len() <= 5 && words.iter().take(3).any(is_month);
+    match numbers[..] {
+        [year] if has_month => {
+            return is_year(year) && words.len() == 1 && text.contains([' ', '-', '/']);
         }
-        ([], [month, year]) if text.contains('/') => {
-            return is_within(month, 12) && is_full_year(year);
+        [day, year, ..] if has_month => {
+            return is_within(day, 31) && is_year(year) || is_full_year(day) && is_within(year, 31);
+        }
+        [month, year] => {
+            return words.is_empty()
+                && text.contains('/')
+                && is_within(month, 12)
+                && is_full_year(year);
         }
         _ => {}
-    }
-    // A weekday may stand before the month, and `am` and a zone behind the time.
-    if words.len() <= 5 && words.iter().take(3).any(is_month) {
-        return matches!(numbers[..], [day, year, ..] if is_within(day, 31) && is_year(year) || is_full_year(day) && is_within(year, 31));
     }
     let ([first, second, third], true) = (&numbers[..], words.len() <= 3) else { return false };
     let is_day = |one, other| {

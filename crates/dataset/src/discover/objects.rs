@@ -13,8 +13,7 @@ use serde_json::value::RawValue;
 
 use super::alone::Alone;
 use super::columns::{Column, Columns, Contents};
-use super::depth::Depth;
-use super::excerpt::{self, Counted, Piece};
+use super::excerpt::{self, Depth, Piece};
 use super::times;
 use super::witnesses::Place;
 use crate::Error;
@@ -41,19 +40,12 @@ pub(super) fn read(
     let has_days =
         |column: &Column| times::find(column.values()).iter().any(|own| own.day().is_some());
     if names.len() > 1 && contents.is_whole && contents.columns.all().iter().any(has_days) {
-        let alone = Alone::new(table)?;
-        for file in 0..names.len() {
-            let own = collect(
-                (root, table),
-                (file, &sizes[file..=file]),
-                depth,
-                &mut Findings::default(),
-            )?;
-            for (at, reading, witness) in alone.readings(own.columns.all()) {
-                let column = contents.columns.named(&own.columns.all()[at].name);
-                column
-                    .into_iter()
-                    .for_each(|column| _ = column.alone.insert(reading, witness.clone()));
+        let (alone, told) = (Alone::new(table)?, &mut Findings::default());
+        for (file, size) in sizes.chunks(1).enumerate() {
+            let own = collect((root, table), (file, size), depth, told)?.columns;
+            for (at, reading, witness) in alone.readings(own.all()) {
+                let Some(column) = contents.columns.named(&own.all()[at].name) else { continue };
+                column.alone.entry(reading).or_insert(witness);
             }
         }
     }
@@ -76,9 +68,9 @@ fn collect(
         });
         let rows = objects.map(|(object, place)| top.add_members(object, (table, place), 0)).count()
             as u64;
-        Counted { rows, bytes: memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1) }
+        (rows, memchr::memrchr(b'\n', &piece.text).map_or(0, |end| end + 1))
     };
-    let covered = excerpt::read((root, table), sizes, BTreeSet::new(), depth, add)?;
+    let (rows, is_whole) = excerpt::read((root, table), sizes, BTreeSet::new(), depth, add)?;
     let mut columns = Columns::default();
     for member in top.members {
         match member.column.name.clone() {
@@ -86,7 +78,7 @@ fn collect(
             name => member.flatten(name.clone(), in_path(&name), &mut columns),
         }
     }
-    Ok(Contents { rows: covered.rows, is_whole: covered.is_whole, ..Contents::of(columns) })
+    Ok(Contents { rows, is_whole, ..Contents::of(columns) })
 }
 
 /// A key as a part of a path; `None` if no path can name it.

@@ -13,8 +13,7 @@ use cortado_protocol::job::FileSpec;
 
 use super::alone::Alone;
 use super::columns::{Column, Columns, Contents};
-use super::depth::Depth;
-use super::excerpt::{self, Counted, Piece};
+use super::excerpt::{self, Depth, Piece};
 use super::first_line;
 use super::witnesses::Place;
 use crate::sniff::Look;
@@ -48,7 +47,9 @@ pub(super) fn read(
         contents = collect(root, table, look, depth, &mut Quoting::new(dialect))?;
     }
     if let Some(file) = contents.with_blank_lines.filter(|_| table.files.null.is_none()) {
-        found.doubt(Doubted::Nulls, format!(
+        // Folders give such a row values.
+        let has_keys = contents.headers.iter().any(|file| file.name.contains('='));
+        found.doubt(if has_keys { Doubted::Rows } else { Doubted::Nulls }, format!(
             "{} has one column, so its blank lines may be nulls; --read 'null=[\"\"]' reads them so, and --read 'null=[]' leaves them out",
             contents.headers[file].name
         ));
@@ -134,16 +135,16 @@ fn collect(
         }
         let rest = &piece.text[end..start + records.position()];
         with_blank_lines = with_blank_lines.or((is_list && is_blank(rest)).then_some(at));
-        Counted { rows, bytes: start + records.position() }
+        (rows, start + records.position())
     };
     let sizes: Vec<_> = headers.iter().map(|file| (file.name.as_str(), file.bytes)).collect();
     // No job would notice a text cell or a blank line outside of the sample.
     let depth = if has_sheets || is_list { Depth::AllRows } else { depth };
-    let covered = excerpt::read((root, table), &sizes, with_news, depth, add)?;
+    let (rows, is_whole) = excerpt::read((root, table), &sizes, with_news, depth, add)?;
     end_file(own);
     // Delimiters at the end of all lines make no columns.
     while let [_, .., last] = columns.all()
-        && covered.is_whole
+        && is_whole
         && last.name == names::of_position(columns.all().len() - 1)
         && last.values().next().is_none()
     {
@@ -152,8 +153,8 @@ fn collect(
     Ok(Contents {
         columns,
         headers,
-        rows: covered.rows,
-        is_whole: covered.is_whole,
+        rows,
+        is_whole,
         has_sheets,
         are_sheets: has_sheets && look.samples.iter().all(|sample| sample.is_sheet),
         with_blank_lines,

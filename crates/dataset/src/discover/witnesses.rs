@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::times;
-use crate::numbers::shapes::{MOST_SHAPES, is_address, is_round, shape, survives_float};
+use crate::numbers::shapes::{MOST_SHAPES, is_address, is_round, shape};
 
 /// No number and no time is longer.
 const VALUE_BYTES: usize = 128;
 /// The tests of [`passes`].
-const TESTS: u8 = 4 + times::SPELLING_COUNT as u8;
+const TESTS: u8 = 3 + times::SPELLING_COUNT as u8;
 
 /// Where a value stands.
 #[derive(Clone, Copy, Debug, Default)]
@@ -70,9 +70,8 @@ fn passes(test: u8, value: &[u8]) -> bool {
     match test {
         0 => is_address(value),
         1 => is_uuid(value),
-        2 => survives_float(value),
-        3 => is_round(value),
-        spelling => times::has_spelling(value, usize::from(spelling) - 4),
+        2 => is_round(value),
+        spelling => times::has_spelling(value, usize::from(spelling) - 3),
     }
 }
 

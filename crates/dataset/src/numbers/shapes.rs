@@ -5,31 +5,6 @@ use std::net::Ipv4Addr;
 /// A column with more shapes is no column of numbers.
 pub(crate) const MOST_SHAPES: usize = 4_096;
 
-/// Whether a float gives the digits of a number back, as it does for any that a program has printed from a float. True for
-/// what is no number.
-pub(crate) fn survives_float(value: &[u8]) -> bool {
-    /// A float holds so many digits of any number.
-    const HELD: usize = 15;
-    if value.len() <= HELD {
-        return true;
-    }
-    let digits = |text: &[u8]| {
-        let mantissa = text.iter().take_while(|byte| !matches!(byte, b'e' | b'E'));
-        let digits = String::from_iter(
-            mantissa.filter(|byte| byte.is_ascii_digit()).map(|byte| char::from(*byte)),
-        );
-        digits.trim_matches('0').to_owned()
-    };
-    let Ok(float) = String::from_utf8_lossy(value.trim_ascii()).replace(',', ".").parse::<f64>()
-    else {
-        return true;
-    };
-    let own = digits(value);
-    own.len() <= HELD
-        || own == digits(format!("{float:e}").as_bytes())
-        || own == digits(format!("{float:.*e}", own.len() - 1).as_bytes())
-}
-
 pub(crate) fn is_round(value: &[u8]) -> bool {
     value.ends_with(b".000")
 }

@@ -14,7 +14,7 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::serialized_reader::SerializedPageReader;
 
-use crate::compressed::Frames;
+use crate::compressed::{WINDOW_BYTES, unpack_zstd};
 
 /// An unpacked page is smaller than this. Writers aim for 1 MiB; some fill 100 MB.
 const PAGE_BYTES: usize = 256 << 20;
@@ -122,7 +122,7 @@ fn unpack(page: &Bytes, plain: usize, packing: Compression) -> Result<Bytes> {
     };
     let read = match packing {
         Compression::GZIP(_) => read(&mut MultiGzDecoder::new(packed))?,
-        Compression::ZSTD(_) => read(&mut Frames::new(packed)?)?,
+        Compression::ZSTD(_) => read(&mut unpack_zstd(packed, WINDOW_BYTES)?)?,
         Compression::BROTLI(_) => {
             read(&mut brotli_decompressor::Decompressor::new(packed, 32 << 10))?
         }

@@ -5,7 +5,7 @@ use parquet::data_type::{ByteArray, ByteArrayType, Int32Type};
 use parquet::file::writer::SerializedFileWriter;
 
 use super::*;
-use crate::converter::Converted;
+use crate::converter;
 
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/parquet").join(name)
@@ -22,7 +22,7 @@ fn table(columns: &str) -> TableSchema {
 
 fn read(file: File, columns: &str) -> Result<Vec<u8>, Unreadable> {
     let mut text = Vec::new();
-    let mut rows = Converted::new(Rows::open(file, "t", &table(columns))?);
+    let mut rows = converter::text(Box::new(Rows::open(file, "t", &table(columns))?));
     rows.read_to_end(&mut text).map_err(|error| Unreadable(error.to_string()))?;
     Ok(text)
 }
@@ -70,8 +70,9 @@ fn every_type_has_its_text() {
 #[test]
 fn batches_of_columns_hold_all_rows_within_their_target() {
     let file = File::open(data("duckdb.parquet")).unwrap();
-    let mut rows = Converted::new(Rows::open(file, "t", &table("n = 'int', d = 'date'")).unwrap());
-    let batches: Vec<_> = std::iter::from_fn(|| rows.batch(1_000).unwrap()).collect();
+    let mut rows = Rows::open(file, "t", &table("n = 'int', d = 'date'")).unwrap();
+    let batches: Vec<_> =
+        std::iter::from_fn(|| converter::batch(&mut rows, 1_000).unwrap()).collect();
     assert_eq!(batches.iter().map(|(_, lines)| *lines).collect::<Vec<_>>(), [58, 58, 34]);
     assert!(
         batches.iter().all(|(batch, lines)| batch.len() < 40 + 2 * *lines as usize),
@@ -183,14 +184,14 @@ fn nan_in_a_list_is_null() {
 fn more_rows_than_a_file_can_hold_are_refused() {
     let file = File::open(data("zstd-2.parquet")).unwrap();
     let metadata = ParquetMetaDataReader::new().parse_and_finish(&file).unwrap();
-    assert_eq!(check_rows(&metadata, 1), Ok(()));
+    assert_eq!(count_rows(&metadata, 1), Ok(metadata.file_metadata().num_rows() as u64));
     let groups = metadata
         .row_groups()
         .iter()
         .cloned()
         .map(|group| group.into_builder().set_num_rows(50_000).build().unwrap());
     let metadata = ParquetMetaData::new(metadata.file_metadata().clone(), groups.collect());
-    let error = check_rows(&metadata, 1).unwrap_err().to_string();
+    let error = count_rows(&metadata, 1).unwrap_err().to_string();
     assert!(error.contains("claims 150000 rows in 1 bytes"), "{error}");
     let error = check_column(metadata.row_group(0), 1).unwrap_err().to_string();
     assert!(error.contains("column 'n' has 50 values for 50000 rows"), "{error}");

@@ -1,6 +1,7 @@
 //! Says which columns of a plan do not stand in its files: those that folders name, and those that are null.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use cortado_engine::csv::ROW_END;
 use cortado_engine::sql::{Doubt, Doubted, quoted};
@@ -9,6 +10,7 @@ use cortado_engine::{Filler, TableSchema};
 use super::sample::{Findings, Sample, counted};
 use crate::listing::some_of;
 use crate::scan::Scanned;
+use crate::source::Source;
 use crate::{Error, ndjson};
 
 /// Most keys that an error names.
@@ -67,6 +69,31 @@ fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<Doub
     Some(Doubt::new(Doubted::Renamed(name.clone(), other.clone()), message))
 }
 
+/// Checks that the files of Parquet have one unit for each duration that a plan reads.
+pub(super) fn check_durations(
+    root: &Path,
+    table: &TableSchema,
+    files: &[String],
+) -> Result<(), Error> {
+    let mut units = BTreeMap::new();
+    for file in files {
+        for (name, unit) in Source::parquet_schema(root, file)?.durations {
+            let Some(column) = table.columns.iter().find(|own| own.is_called(&name)) else {
+                continue;
+            };
+            if let Some(other) =
+                units.insert(&column.name, unit.clone()).filter(|other| *other != unit)
+            {
+                let why = format!(
+                    "column '{name}' has durations in {unit}, and in {other} in other files: make two tables"
+                );
+                return Err(Error::in_file(&root.join(file), why));
+            }
+        }
+    }
+    Ok(())
+}
+
 fn of_folders(column: &str) -> String {
     format!("'{column}' from the names of folders")
 }
@@ -76,8 +103,7 @@ fn of_folders(column: &str) -> String {
 /// # Errors
 /// With the keys that are there, if a column may not be null, or if a key differs from it by case only.
 pub(super) fn of_objects(table: &TableSchema, samples: &[Sample]) -> Result<Vec<String>, Error> {
-    let keys: BTreeSet<_> =
-        samples.iter().flat_map(|sample| ndjson::keys(&sample.text, sample.whole)).collect();
+    let keys: BTreeSet<_> = samples.iter().flat_map(|sample| ndjson::keys(&sample.text)).collect();
     let found: BTreeSet<_> = samples
         .iter()
         .flat_map(|sample| ndjson::found(&sample.text, &sample.name, table))

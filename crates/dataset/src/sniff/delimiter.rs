@@ -80,22 +80,15 @@ fn fit(schema: &TableSchema, samples: &[Sample], delimiter: u8) -> Option<Fit> {
 
 /// The error that the files of a table have different delimiters, if that is why none fits all.
 fn mixed(schema: &TableSchema, samples: &[Sample]) -> Option<Error> {
-    let of_sample = |sample: &Sample| {
-        let one = std::slice::from_ref(sample);
-        CANDIDATES.iter().copied().find(|byte| fit(schema, one, *byte).is_some())
-    };
-    let first = samples.iter().find_map(|sample| Some((sample, of_sample(sample)?)))?;
-    let other = samples.iter().find_map(|sample| {
-        let delimiter = of_sample(sample)?;
-        (delimiter != first.1).then_some((sample, delimiter))
-    })?;
+    let mut own = samples.iter().filter_map(|sample| {
+        let fits = |byte: &&u8| fit(schema, std::slice::from_ref(sample), **byte).is_some();
+        Some((&sample.name, shown(char::from(*CANDIDATES.iter().find(fits)?))))
+    });
+    let (first, one) = own.next()?;
+    let (second, other) = own.find(|(_, other)| *other != one)?;
     Some(Error::BadInput(format!(
-        "table {}: the fields of {} end with {}, and those of {} with {}: make two tables of them",
-        schema.name,
-        first.0.name,
-        shown(char::from(first.1)),
-        other.0.name,
-        shown(char::from(other.1)),
+        "table {}: the fields of {first} end with {one}, and those of {second} with {other}: make two tables of them",
+        schema.name
     )))
 }
 

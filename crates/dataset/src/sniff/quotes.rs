@@ -24,6 +24,7 @@ pub(super) fn find(table: &mut TableSchema, samples: &[Sample], found: &mut Find
 }
 
 /// How well each way to quote fits some texts.
+#[derive(Default)]
 pub(crate) struct Quoting {
     dialect: Dialect,
     usual: Survey,
@@ -36,15 +37,7 @@ pub(crate) struct Quoting {
 
 impl Quoting {
     pub(crate) fn new(dialect: Dialect) -> Self {
-        let [usual, escaped, unquoted] = [Survey::default(); 3];
-        Self {
-            dialect,
-            usual,
-            escaped,
-            unquoted,
-            has_plain_backslash: false,
-            has_quoted_header: false,
-        }
+        Self { dialect, ..Self::default() }
     }
 
     /// Adds records that should have so many `fields`.

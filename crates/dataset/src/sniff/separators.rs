@@ -70,7 +70,11 @@ pub(super) fn of_plan(
                 let (table, file, column) = (&table.name, &sample.name, &column.name);
                 Error::BadInput(format!("table {table}: {file}: column '{column}' {why}"))
             };
-            let readings = judge.readings(own, false).map_err(|untyped| wrong(&untyped.why))?;
+            // The cells of a sheet are written with the table's own separator.
+            let readings = match sample.is_sheet {
+                true => own.fitting(&allowed),
+                false => judge.readings(own, false).map_err(|untyped| wrong(&untyped.why))?,
+            };
             shared.retain(|spelling| readings.contains(spelling));
             if shared.is_empty() {
                 return Err(wrong(

@@ -34,17 +34,22 @@ pub(super) fn find(
     else {
         return Ok(());
     };
-    let rival = starts.iter().find_map(|(name, start)| Some((name, start.lines, start.rival?)));
-    if let Some((name, own, other)) = rival {
+    let rivals = starts.iter().filter_map(|(name, start)| Some((start.rival?, name, start.lines)));
+    if let Some(((other, is_weak), name, own)) = rivals.min_by_key(|((_, is_weak), ..)| *is_weak) {
+        let top = |at: usize| samples[at].text.split(|byte| *byte == b'\n').next();
+        let has_one_top = (1..samples.len()).all(|at| top(at) == top(0));
+        let about = if is_weak && has_one_top { Doubted::Header } else { Doubted::Rows };
         let [own_line, other_line] = [own + 1, other + 1];
-        found.doubt(Doubted::Rows, format!(
+        found.doubt(about, format!(
             "{name}, line {other_line}: this line looks like a header, and the lines above it may be rows; --read skip={other} \
              reads from there, and --read skip={own} from line {own_line}"
         ));
-    } else if let Some((name, other)) = starts.iter().find(|(_, start)| start.lines != lines) {
+    }
+    let is_open = found.doubts.iter().any(|doubt| doubt.about == Doubted::Rows);
+    if let Some((name, other)) = starts.iter().find(|(_, start)| start.lines != lines && !is_open) {
         return Err(Error::BadInput(format!(
-            "table {}: {first} seems to have {} above its header, and {name} has {}: make two tables of them, \
-             or say the number in the plan: skip = {lines}",
+            "table {}: {first} seems to have {} above its header, and {name} has {}: make two tables of them. \
+             If all have one number, say it in the plan: skip = {lines}",
             table.name,
             counted(lines as u64, "line"),
             other.lines
@@ -52,11 +57,8 @@ pub(super) fn find(
     }
     if lines > 0 {
         table.files.skip = Some(lines as u64);
-        found.add(
-            "skip",
-            lines as i64,
-            format!("{} above the header", counted(lines as u64, "line")),
-        );
+        let words = format!("{} above the header", counted(lines as u64, "line"));
+        found.add("skip", lines as i64, words);
     }
     Ok(())
 }
@@ -66,8 +68,8 @@ pub(super) fn find(
 struct Start {
     /// The lines to skip, without the blank ones at their end.
     lines: usize,
-    /// The lines above a later header, if these may be rows.
-    rival: Option<usize>,
+    /// The lines above a later header, if these may be rows; and whether that header may as well be a row.
+    rival: Option<(usize, bool)>,
     /// Whether a blank before a quote keeps that from opening a name.
     needs_trim: bool,
 }
@@ -100,7 +102,10 @@ impl Start {
         let last = lines[..above].iter().rposition(|line| !line.is_empty());
         Some(Self {
             lines: last.map_or(0, |last| last + height(&lines[last])),
-            rival: (!is_sure).then_some(at),
+            rival: match is_sure {
+                true => words_below(&lines, at).filter(|_| columns.is_empty()).map(|at| (at, true)),
+                false => Some((at, false)),
+            },
             needs_trim: trim && !said.trims(),
         })
     }
@@ -183,17 +188,25 @@ fn by_looks(lines: &[Record<'_>], width: usize, is_whole: bool) -> (usize, bool)
     }
 }
 
+/// A line of words just below a header, above numbers or dates. Then the header may be a title that is as wide as the table.
+fn words_below(lines: &[Record<'_>], header: usize) -> Option<usize> {
+    (header + 1..lines.len().min(header + 3)).find(|at| {
+        let is_name = |(name, value): (&Cow<'_, [u8]>, &Cow<'_, [u8]>)| {
+            is_bare(value) && !is_bare(name) && !is_gap(name)
+        };
+        rows_below(&lines[*at..]) > 1
+            && lines[*at] != lines[header]
+            && lines[*at].iter().zip(&lines[at + 1]).any(is_name)
+    })
+}
+
 /// The first line that is no title in a table of this width, if it can be a header. Otherwise the titles may be rows.
 fn below_titles(lines: &[Record<'_>], width: usize) -> usize {
     let first = lines.iter().take(MOST_LINES + 1).position(|line| !is_title(line, width));
     let (Some(top), Some(at)) = (lines.iter().position(|line| !line.is_empty()), first) else {
         return 0;
     };
-    let is_bare = |field: &&Cow<'_, [u8]>| {
-        field.iter().any(u8::is_ascii_digit)
-            && !field.iter().any(|byte| byte.is_ascii_alphabetic() || *byte > 0x7f)
-    };
-    let numbers = Vec::from_iter(lines[at].iter().filter(is_bare));
+    let numbers = Vec::from_iter(lines[at].iter().filter(|field| is_bare(field)));
     let may_be_header = lines[at].len().abs_diff(width) <= 1
         && numbers.len() != 1
         && numbers.iter().all(|number| is_period(number));
@@ -233,6 +246,12 @@ fn is_about(line: &Record<'_>) -> bool {
 /// Whether a field is like `Account:` or `Account: 7788`.
 fn has_key(field: &[u8]) -> bool {
     field.trim_ascii_end().ends_with(b":") || memchr::memmem::find(field, b": ").is_some()
+}
+
+/// Whether a field has digits, and no letter.
+fn is_bare(field: &[u8]) -> bool {
+    field.iter().any(u8::is_ascii_digit)
+        && !field.iter().any(|byte| byte.is_ascii_alphabetic() || *byte > 0x7f)
 }
 
 fn is_value(field: &[u8]) -> bool {

@@ -17,32 +17,32 @@ pub(super) fn find(
     samples: &[Sample],
     found: &mut Findings,
 ) -> Result<(), Error> {
-    let (mut values, mut units) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let (mut values, mut units) = (BTreeMap::new(), Vec::new());
     for sample in samples {
         for (column, own) in sample.numbers(table, samples) {
-            values
-                .entry(&column.name)
-                .or_default()
-                .extend(own.into_iter().map(|text| (text, sample)));
+            let with_unit =
+                own.iter().filter_map(|text| Some((unit::find(text)?.to_owned(), sample)));
+            let (all, found): &mut (usize, Vec<_>) = values.entry(&column.name).or_default();
+            found.extend(with_unit);
+            *all += own.len();
         }
     }
     let is_open = |name: &String| {
         table.files.rules.checks_files() && table.files.units.iter().all(|(said, _)| said != name)
     };
-    for (name, values) in values.into_iter().filter(|(name, _)| is_open(name)) {
-        let with_unit = Vec::from_iter(
-            values.iter().filter_map(|(text, sample)| Some((unit::find(text)?, sample))),
-        );
-        if 2 * with_unit.len() < values.len() {
-            continue;
-        }
-        match BTreeMap::from_iter(with_unit).into_iter().collect::<Vec<_>>()[..] {
+    let has_units = |(name, (all, with_unit)): &(&&String, &(usize, Vec<_>))| {
+        is_open(name) && 2 * with_unit.len() >= *all
+    };
+    for (&name, (_, with_unit)) in values.iter().filter(has_units) {
+        let key = |unit| toml::Value::from(BTreeMap::from([(name.as_str(), unit)]));
+        let first =
+            BTreeMap::from_iter(with_unit.iter().map(|(unit, file)| (unit.as_str(), *file)));
+        match Vec::from_iter(first)[..] {
             [] => {}
             [(unit::PERCENT, Sample { name: file, is_sheet: true, .. })]
                 if table.files.rules >= Rules::V4 =>
             {
-                let [shown, held] = ["%", ""]
-                    .map(|unit| toml::Value::from(BTreeMap::from([(name.as_str(), unit)])));
+                let [shown, held] = ["%", ""].map(key);
                 return Err(Error::BadInput(format!(
                     "table {}: {file}: column '{name}' has percentages; say in the plan units = {shown} to read 7% as 7, \
                      or units = {held} to read it as 0.07",
@@ -51,7 +51,7 @@ pub(super) fn find(
             }
             [(unit, _)] => units.push((name.clone(), unit.to_owned())),
             [(one, Sample { name: file, .. }), (other, Sample { name: other_file, .. }), ..] => {
-                let key = toml::Value::from(BTreeMap::from([(name.as_str(), one)]));
+                let key = key(one);
                 return Err(Error::BadInput(format!(
                     "table {}: column '{name}' has numbers in {one} ({file}) and in {other} ({other_file}), which do not \
                      add up; read it as text, or say units = {key} to reject the others",

@@ -1,12 +1,13 @@
 //! Turns a log in the W3C's extended format into a table with tabs. Web servers and content networks write it: a
 //! directive `#Fields` names the columns, blanks or tabs stand between fields, and `-` is no value. Lines keep their numbers.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, Read};
 
 use cortado_engine::FileOptions;
 use cortado_protocol::limits::RECORD_BYTES;
 
 use crate::error::invalid;
+use crate::pieces::{Stream, from_fn};
 
 /// Whether a text begins like such a log, and the options do not say how else to read it.
 pub(super) fn begins(text: &[u8], options: &FileOptions) -> bool {
@@ -30,47 +31,32 @@ fn names_in(line: &[u8]) -> Option<Vec<u8>> {
     (is_header && !is_list).then(|| Vec::from_iter(names).join(&b'\t'))
 }
 
-pub(super) struct ExtendedLog<R> {
-    text: BufReader<R>,
-    header: Option<Vec<u8>>,
-    lines: u64,
-    /// The converted line, which is not read yet from `at` on.
-    row: Vec<u8>,
-    at: usize,
-}
-
-impl<R: Read> ExtendedLog<R> {
-    pub(super) fn new(text: R) -> Self {
-        Self { text: BufReader::new(text), header: None, lines: 0, row: Vec::new(), at: 0 }
-    }
-
-    fn convert_line(&mut self) -> io::Result<()> {
+/// The table of a log.
+pub(super) fn as_table(log: Stream) -> Stream {
+    let (mut log, mut header, mut number) = (BufReader::new(log), None, 0);
+    from_fn(move |row| {
         let mut line = Vec::new();
-        (self.at, self.lines) = (0, self.lines + 1);
-        self.row.clear();
-        if (&mut self.text).take(RECORD_BYTES as u64 + 1).read_until(b'\n', &mut line)? == 0 {
-            return Ok(());
+        number += 1;
+        if (&mut log).take(RECORD_BYTES as u64 + 1).read_until(b'\n', &mut line)? == 0 {
+            return Ok(false);
         }
         if line.len() > RECORD_BYTES {
             // Nodes reject it for its length.
-            self.row = line;
-            self.text.skip_until(b'\n')?;
+            *row = line;
+            log.skip_until(b'\n')?;
         } else if let Some(names) = names_in(&line) {
-            if self.header.is_none() {
-                self.row.clone_from(&names);
-            }
-            if *self.header.get_or_insert_with(|| names.clone()) != names {
-                return Err(invalid(format!(
-                    "line {} names other fields than the log begins with: split the file there",
-                    self.lines
-                )));
+            if header.is_none() {
+                row.clone_from(header.insert(names));
+            } else if header != Some(names) {
+                let why = "names other fields than the log begins with: split the file there";
+                return Err(invalid(format!("line {number} {why}")));
             }
         } else if !line.starts_with(b"#") {
-            self.row = fields(line.trim_ascii_end()).join(&b'\t');
+            *row = fields(line.trim_ascii_end()).join(&b'\t');
         }
-        self.row.push(b'\n');
-        Ok(())
-    }
+        row.push(b'\n');
+        Ok(true)
+    })
 }
 
 fn fields(line: &[u8]) -> Vec<&[u8]> {
@@ -82,15 +68,4 @@ fn fields(line: &[u8]) -> Vec<&[u8]> {
         if has_tabs { *byte == b'\t' } else { *byte == b' ' && !is_quoted }
     };
     line.split(ends_field).map(|field| if field == b"-" { &[] } else { field }).collect()
-}
-
-impl<R: Read> Read for ExtendedLog<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.at == self.row.len() {
-            self.convert_line()?;
-        }
-        let len = (&self.row[self.at..]).read(buffer)?;
-        self.at += len;
-        Ok(len)
-    }
 }

@@ -1,42 +1,42 @@
 //! JSON in any layout, as one object on each line. Where the input has room for that, an object keeps its line's number.
 
-use std::io::{self, Read};
+use std::io::Read;
 
-use cortado_json::splitter::{Limits, Sink, Splitter, UNCLOSED, one_line};
+use cortado_json::splitter::{End, Limits, Sink, Splitter, one_line};
 
 use crate::error::invalid;
 use crate::ndjson::LINE_BYTES;
+use crate::pieces::{CHUNK_BYTES, Stream, from_fn};
 
-/// Bytes that are read at once.
-const CHUNK_BYTES: u64 = 64 << 10;
-
-pub(super) struct OnLines<R> {
-    /// `None` at its end.
-    text: Option<R>,
-    splitter: Splitter,
-    lines: Lines,
+pub(super) fn on_lines(mut json: Stream) -> Stream {
+    let limits = Limits { line_bytes: LINE_BYTES, object_bytes: LINE_BYTES, has_wrappers: false };
+    let (mut splitter, mut lines) = (Splitter::new(limits), Lines::default());
+    from_fn(move |piece| {
+        let has_more = (&mut json).take(CHUNK_BYTES as u64).read_to_end(piece)? > 0;
+        lines.text.clear();
+        if has_more {
+            splitter.push(piece, &mut lines)
+        } else {
+            splitter.finish(&mut lines)
+        }
+        std::mem::swap(piece, &mut lines.text);
+        let overflow =
+            splitter.overflow().map(|line| format!("line {line}: more than 64 MiB are no JSON"));
+        lines.failure.clone().or(overflow).map_or(Ok(has_more), |why| Err(invalid(why)))
+    })
 }
 
 #[derive(Default)]
 struct Lines {
-    /// They are not read yet from `at` on.
     text: Vec<u8>,
-    at: usize,
     count: u64,
-    has_unclosed_array: bool,
-}
-
-impl<R> OnLines<R> {
-    pub(super) fn new(text: R) -> Self {
-        let limits =
-            Limits { line_bytes: LINE_BYTES, object_bytes: LINE_BYTES, has_wrappers: false };
-        Self { text: Some(text), splitter: Splitter::new(limits), lines: Lines::default() }
-    }
+    /// Why the rest can't be read. A rejected row must not stand for several.
+    failure: Option<String>,
 }
 
 impl Lines {
     fn put(&mut self, number: u64, line: &[u8]) {
-        let blank = number.saturating_sub(self.count + 1);
+        let blank = number.saturating_sub(self.count + 1).min(CHUNK_BYTES as u64);
         self.text.resize(self.text.len() + blank as usize, b'\n');
         self.text.extend_from_slice(line);
         self.text.push(b'\n');
@@ -63,37 +63,22 @@ impl Sink for Lines {
         self.put(number, &one_line(text, LINE_BYTES));
     }
 
-    fn other(&mut self, number: u64, line: &[u8], _: bool) {
-        self.has_unclosed_array |= line == UNCLOSED;
-        if line.iter().filter(|byte| !byte.is_ascii_whitespace()).ne(b"[]") {
+    fn other(&mut self, number: u64, line: &[u8], end: End) {
+        // The splitter joins lines with tabs.
+        let text = line.trim_ascii_start();
+        let begins_object =
+            |at: usize| text[..at].ends_with(b"\t") || text[..at].trim_ascii_end().ends_with(b"}");
+        if end == End::OpenArray {
+            let why = "an array of JSON or its element has no end: correct it, or get the file again if it is cut";
+            self.failure.get_or_insert(format!("line {number}: {why}"));
+        } else if memchr::memchr_iter(b'{', text).any(begins_object) {
+            self.failure.get_or_insert(format!(
+                "line {number}: broken JSON runs into further objects: correct it"
+            ));
+        } else if line.iter().filter(|byte| !byte.is_ascii_whitespace()).ne(b"[]") {
             // The cut may be within a character.
             let end = line.utf8_chunks().next().filter(|_| line.len() > LINE_BYTES);
             self.put(number, end.map_or(line, |chunk| chunk.valid().as_bytes()));
         }
-    }
-}
-
-impl<R: Read> Read for OnLines<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let Self { text, splitter, lines } = self;
-        while let Some(source) = text.as_mut().filter(|_| lines.at == lines.text.len()) {
-            lines.text.clear();
-            lines.at = 0;
-            let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
-            if source.take(CHUNK_BYTES).read_to_end(&mut chunk)? > 0 {
-                splitter.push(&chunk, lines);
-            } else {
-                splitter.finish(lines);
-                *text = None;
-            }
-        }
-        if lines.has_unclosed_array || splitter.overflow().is_some() {
-            return Err(invalid(
-                "an array of JSON has no end: the file may be cut, so get it again",
-            ));
-        }
-        let len = (&lines.text[lines.at..]).read(buffer)?;
-        lines.at += len;
-        Ok(len)
     }
 }

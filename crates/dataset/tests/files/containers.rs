@@ -47,6 +47,16 @@ fn the_limit_on_unpacking_holds_for_zip_archives_and_workbooks() {
 }
 
 #[test]
+fn durations_in_two_units_do_not_add_up() {
+    let files = [
+        ("a.parquet", &include_bytes!("../data/parquet/took-ms.parquet")[..]),
+        ("b.parquet", include_bytes!("../data/parquet/took-us.parquet")),
+    ];
+    Case::of(&files).with("took = 'int'").fails("durations in microseconds, and in milliseconds");
+    Case::of(&files[..1]).with("took = 'int'").gives("1500", 0, "");
+}
+
+#[test]
 fn a_sheet_is_read_like_its_csv() {
     let columns = "'Postal Code' = 'text', day = 'date', at = 'timestamp?', paid = 'decimal(2)', share = 'decimal(1)'";
     data("sales.xlsx").with(columns).fails(

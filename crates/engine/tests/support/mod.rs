@@ -8,7 +8,7 @@ pub(crate) mod sales;
 pub(crate) mod stages;
 
 use bytes::Bytes;
-use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header_in};
+use cortado_engine::csv::{Cut, Cutter, HeaderRead, read_header};
 use cortado_engine::sql::{self, Catalog, Query, Unprepared, Work};
 use cortado_engine::stages::Merged;
 use cortado_engine::{
@@ -135,7 +135,7 @@ pub(crate) fn cut(
         for (file, (name, bytes)) in files.iter().enumerate() {
             assert!(plan.tables()[table].matches(name), "{name}");
             let HeaderRead::Header { fields, bytes: mut at, lines } =
-                read_header_in(&dialect, bytes, true).unwrap()
+                read_header(&dialect, bytes, true).unwrap()
             else {
                 panic!("a whole file has a header");
             };

@@ -38,19 +38,11 @@ pub enum HeaderReadError {
 }
 
 /// Reads the header from the first bytes of a text. `eof` says that the text ends with them. Blank
-/// lines before the header are skipped.
+/// lines and comments before the header are skipped.
 ///
 /// # Errors
 /// If the bytes can't begin with a header line, whatever follows.
-pub fn read_header(buffer: &[u8], eof: bool) -> Result<HeaderRead, HeaderReadError> {
-    read_header_in(&Dialect::default(), buffer, eof)
-}
-
-/// Like [`read_header`], in a dialect. Comments before the header are skipped, too.
-///
-/// # Errors
-/// If the bytes can't begin with a header line, whatever follows.
-pub fn read_header_in(
+pub fn read_header(
     dialect: &Dialect,
     buffer: &[u8],
     eof: bool,

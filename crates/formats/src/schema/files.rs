@@ -121,18 +121,7 @@ impl Compression {
 
 /// A version of the way in which clients turn files into batches. Nodes read the batches of all versions alike, but a job
 /// that continues must get the bytes that it got before.
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    serde::Serialize,
-    serde::Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Conversion {
     /// That of plans that name no other.
     #[default]
@@ -288,6 +277,7 @@ impl FileOptions {
             decimal: self.decimal_separator.unwrap_or(b'.'),
             thousands: self.thousands_separator,
             is_lenient: self.rules.checks_files(),
+            has_dash: self.rules >= Rules::V4,
         }
     }
 

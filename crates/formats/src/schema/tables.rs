@@ -57,14 +57,15 @@ impl ColumnSchema {
     /// How its numbers are written in files with these options.
     #[must_use]
     pub fn spelling(&self, files: &FileOptions) -> Spelling {
-        self.spelling.unwrap_or_else(|| files.spelling())
+        let usual = files.spelling();
+        self.spelling.map_or(usual, |own| Spelling { has_dash: usual.has_dash, ..own })
     }
 
     /// A number with these separators, as one that differs wherever the values do; `None` if the column
     /// is not numeric, or the text is no number of its type.
     #[must_use]
     pub fn number(&self, text: &[u8], decimal: u8, thousands: Option<char>) -> Option<i128> {
-        let spelling = Spelling { decimal, thousands, is_lenient: true };
+        let spelling = Spelling { decimal, thousands, is_lenient: true, has_dash: true };
         match self.ty.ty.scale() {
             Some(scale) => decimal::parse(text, scale, self.digits, spelling).ok(),
             None if self.is_numeric() => float::parse(text, spelling).ok().map(i128::from),
@@ -254,7 +255,7 @@ pub(super) fn column(
         if let Some(point) = table.optional("point") {
             let decimal = files::decimal_separator(&point)?;
             let thousands = files::thousands_separator(&table.required("thousands")?)?;
-            spelling = Some(Spelling { decimal, thousands, is_lenient: true });
+            spelling = Some(Spelling { decimal, thousands, is_lenient: true, has_dash: true });
         }
         (table.required("type")?, table.optional("format"), table.optional("zone"))
     } else {

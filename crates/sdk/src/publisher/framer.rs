@@ -19,7 +19,7 @@
 mod tests;
 mod wrapper;
 
-use cortado_json::splitter::{Limits, Sink, Splitter, one_line};
+use cortado_json::splitter::{End, Limits, Sink, Splitter, one_line};
 use cortado_protocol::Rules;
 use cortado_protocol::limits::EVENT_BYTES;
 use cortado_stream::StreamPlan;
@@ -125,8 +125,9 @@ impl Sink for Lines<'_, '_> {
         }
     }
 
-    fn other(&mut self, number: u64, line: &[u8], is_complete: bool) {
-        let field = self.plan.events_at().filter(|_| is_complete);
+    fn other(&mut self, number: u64, line: &[u8], end: End) {
+        let field =
+            self.plan.events_at().filter(|_| end == End::Closed && !line.trim_ascii().is_empty());
         match field.and_then(|field| wrapper::elements_of_broken(line, field)) {
             Some(elements) => elements.for_each(|element| self.put(number, &line[element])),
             None => self.put(number, line),

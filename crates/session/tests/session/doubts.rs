@@ -17,6 +17,7 @@ fn ordinary_values_are_read_right() {
         ("0.305|1.5e-45", "round(sum(v), 2)", "0.31"),
         ("0.305|4.7E-9|0.30000000000000004", "sum(v)", "0.60500000470000004"),
         ("\"1 120,00 \"|\" 9,50\"|  ", "sum(v), count(v)", "1129.50,2"),
+        ("\"10,-\"|\"1.200,-\"|\"5,50\"|\"0,25-\"", "sum(v)", "1215.25"),
         ("23-Jan-25|03-Feb-25", "max(v)", "2025-02-03"),
         ("2025-01-31 |2025-02-01", "min(v) + 1", "2025-02-01"),
         ("1.375|2.625", "sum(v)", "4.000"),
@@ -126,6 +127,7 @@ fn a_duration_of_parquet_is_no_bare_number() {
     let sum = |column, files| format!("SELECT sum({column}) FROM '{data}/took-{files}.parquet'");
     let typed = || Bench::with(&[]).typing("took", "bigint");
     Bench::with(&[]).fails(&sum("took", "us"), &["'took=bigint'", "numbers of microseconds"]);
+    Bench::with(&[]).fails(&sum("s.took", "ms"), &["numbers of milliseconds"]);
     Bench::with(&[]).expect(&sum("n", "*"), "2", None);
     typed().expect(&sum("took", "ms"), "1500", None);
     typed().fails(&sum("took", "*"), &["in microseconds and in milliseconds"]);
@@ -152,6 +154,36 @@ fn lines_that_may_be_no_rows_fail_every_statement() {
         one(text).fails(count, &["a.csv", cause]);
         one(text).reading(key, value).expect(count, rows, None);
     }
+}
+
+#[test]
+fn an_error_names_the_first_cause_and_an_option_that_can_be_pasted() {
+    one("day,v\n2025-01-30,15\n2025-01-31,27\nTotal,42\n")
+        .fails("FROM 'a.csv'", &["--read footer=1"]);
+    let titled = Bench::with(&[("a.csv", "Sales\nk,v\na,1\n"), ("b.csv", "k,v\nb,2\n")]);
+    titled.fails(SUM, &["with --read 'skip = 1'"]);
+}
+
+#[test]
+fn a_title_as_wide_as_the_table_is_not_taken_for_its_header_in_silence() {
+    let table = "k,v\na,10\nb,20\n";
+    for (above, lines) in [("Sales report, January 2024\n", 1), ("Report,Sales\nYear,2024\n", 2)] {
+        let (text, option) = (format!("{above}{table}"), format!("--read skip={lines} reads"));
+        one(&text).fails("SELECT count(*) FROM 'a.csv'", &[&option]);
+        one(&text).fails(SUM, &[&option]);
+        one(&text).reading("skip", lines).expect(SUM, "30", None);
+    }
+    let two = Bench::with(&[("a.csv", table), ("b.csv", &format!("Year,2024\n{table}"))]);
+    two.typing("v", "int").fails(SUM, &["b.csv, line 2: this line looks like a header"]);
+    one("k,v\na,open\nb,1\nc,2\n").expect("SELECT count(k) FROM 'a.csv'", "3", None);
+}
+
+#[test]
+fn blank_lines_below_a_folder_with_a_key_fail_every_statement() {
+    let bench = Bench::with(&[]);
+    std::fs::create_dir(bench.folder.path().join("y=1")).unwrap();
+    std::fs::write(bench.folder.path().join("y=1/a.csv"), "v\n1\n\n3\n").unwrap();
+    bench.fails("SELECT sum(y) FROM '*/a.csv'", &["has one column"]);
 }
 
 #[test]

@@ -48,6 +48,7 @@ impl Numeric {
 
     /// Reads a field of a file.
     pub fn parse_field(field: &[u8], spelling: Spelling) -> Result<Self, NumberError> {
+        let field = spelling.without_dash(field);
         match unusual_negative(field).filter(|rest| rest.first().is_some_and(u8::is_ascii_digit)) {
             Some(rest) => Self::parse(&plain_spelling(rest, spelling)?).map(Self::negated),
             None if spelling.decimal == b'.' && spelling.thousands.is_none() => Self::parse(field),

@@ -27,13 +27,6 @@ impl Choice {
         self.name == Type::Text.to_string()
     }
 
-    pub(super) fn only_format(&self) -> Option<&str> {
-        match self.format.as_ref()? {
-            toml::Value::Array(formats) if formats.len() == 1 => formats[0].as_str(),
-            format => format.as_str(),
-        }
-    }
-
     /// Whether results may write the values of a column otherwise than the files do.
     pub(super) fn rewrites(&self, column: &Column) -> bool {
         let is_iso_date = |value: &[u8]| matches!(value, [_, _, _, _, b'-', _, _, b'-', _, _]);

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use cortado_engine::Type;
-use cortado_engine::sql::Doubt;
 
 use super::choice::Choice;
 use super::reasons::{Reasons, two_orders};
@@ -13,6 +12,7 @@ use crate::discover::times;
 use crate::discover::witnesses::is_uuid;
 use crate::error::Untyped;
 use crate::numbers::Numbers;
+use crate::sniff::sample::Findings;
 use crate::text::is_bool;
 
 /// The numbers of a column with their decimal separator, or the reason why they have none.
@@ -24,9 +24,7 @@ pub(super) struct Chooser<'c> {
     pub(super) days: BTreeSet<&'static str>,
     pub(super) is_in_doubt: bool,
     pub(super) files: &'c [String],
-    pub(super) doubts: &'c mut Vec<Doubt>,
-    /// Words for the line that says how the files are read.
-    pub(super) notes: Vec<String>,
+    pub(super) found: &'c mut Findings,
 }
 
 impl Chooser<'_> {
@@ -54,9 +52,9 @@ impl Chooser<'_> {
             self.doubt(column, &Untyped::new(&[], why));
         }
         if let Ok(choice) = &guessed
-            && choice.only_format().is_some_and(|format| format.contains("%y"))
+            && choice.format.as_ref().is_some_and(|format| format.to_string().contains("%y"))
         {
-            self.notes.push(format!("the years of '{name}' are 1969 to 2068"));
+            self.found.words.push(format!("the years of '{name}' are 1969 to 2068"));
         }
         guessed.unwrap_or_else(|mut untyped| {
             untyped.why += &format!(". --types '{name}=text' keeps the characters");
@@ -66,9 +64,8 @@ impl Chooser<'_> {
     }
 
     pub(super) fn doubt(&mut self, column: &Column, why: &Untyped) {
-        self.notes.push(format!("'{}' is in doubt", column.name));
-        let about = (why.about)(column.name.clone());
-        self.doubts.push(Doubt::new(about, column.sentence(why, self.files)));
+        self.found.words.push(format!("'{}' is in doubt", column.name));
+        self.found.doubt((why.about)(column.name.clone()), column.sentence(why, self.files));
     }
 
     /// Fails with the reason why the numbers stay text.
@@ -91,7 +88,7 @@ impl Chooser<'_> {
             return Err(Untyped::new(value, why));
         }
         let ty = numbers.ty(point);
-        self.is_in_doubt |= ty != Type::Float && numbers.may_widen(point);
+        self.is_in_doubt |= numbers.may_widen(point);
         match ty {
             Type::Text if numbers.scale(point) > 0 => {
                 let why = format!(

@@ -80,5 +80,6 @@ duckdb.sql(f"""
 
 # A second and a half, in two units.
 for unit, count in [("ms", 1500), ("us", 1500000)]:
-    calls = pa.table({"n": [1], "took": pa.array([count], pa.duration(unit))})
+    took = pa.array([count], pa.duration(unit))
+    calls = pa.table({"n": [1], "took": took, "s": pa.StructArray.from_arrays([took], ["took"])})
     pq.write_table(calls, f"took-{unit}.parquet")
