@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares generated expressions and inserts with PostgreSQL and DuckDB. It starts PostgreSQL on loopback.
+# Compares generated expressions and inserts with PostgreSQL and DuckDB, and reads exports back in both. It starts PostgreSQL on loopback.
 #
 #   scripts/values.sh
 #   scripts/values.sh --seed 7 --cases 100000

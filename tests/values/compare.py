@@ -10,6 +10,7 @@ from decimal import Decimal
 from random import Random
 
 import engines
+import exports
 import grammar
 
 # So many expressions share a query of Cortado, and one of so many cases is an insert.
@@ -96,6 +97,8 @@ def main():
             comparison.expressions([case for text in texts for case in comparison.agreed(text)])
             comparison.insert(*grammar.insert(random))
     counts = comparison.counts
+    with engines.postgres_server(given.postgres) as url:
+        counts["wrong"] += exports.misread(given.cortado, url)
     print(f"values with --seed {given.seed}:", ", ".join(f"{count} {what}" for what, count in counts.most_common()))
     # An engine that refuses much, or a grammar without answers, would prove nothing.
     return counts["wrong"] > 0 or counts["equal"] < given.cases / 2 or counts["refused"] > given.cases / 20
