@@ -207,6 +207,11 @@ fn a_publisher_that_goes_on_is_not_compared_with_a_copy_that_was_never_acknowled
 }
 
 #[test]
+fn a_batch_counts_if_it_wins_against_an_unacknowledged_end_under_its_number() {
+    run(7_132_606, Scenario::of_seed(7_132_606));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }
@@ -223,12 +228,7 @@ fn a_create_begins_again_if_another_one_gives_its_load_up() {
 
 #[test]
 fn a_backup_has_its_checkpoint_although_the_coordinator_has_just_begun() {
-    assert!(
-        run(15_008_820, Scenario { constraints: false, ..Scenario::of_seed(15_008_820) })
-            .changes
-            .restores
-            > 0
-    );
+    assert!(run(15_008_820, Scenario::of_seed(15_008_820)).changes.restores > 0);
 }
 
 #[test]

@@ -413,9 +413,14 @@ impl StreamOwner {
         if EntryHead::decode(record)
             .is_ok_and(|head| (head.key.job, head.key.edge) == (self.job, Edge::JOB))
             && let Some(meta) = Entry::decode(record).ok().and_then(|entry| entry.delta(META_SLOT))
-            && let Ok(JobEntry::Seal { edge, seal }) = frame::from_postcard(&meta)
         {
-            self.seals.entry(edge).or_insert(seal);
+            match frame::from_postcard(&meta) {
+                Ok(JobEntry::Seal { edge, seal }) => _ = self.seals.entry(edge).or_insert(seal),
+                Ok(JobEntry::Verdicts(all)) => {
+                    all.iter().for_each(|verdict| self.published.borrow_mut().follow(verdict))
+                }
+                _ => {}
+            }
         }
     }
 

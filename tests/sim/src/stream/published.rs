@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest, StreamResponse};
+use cortado_protocol::stream::{Place, Seal, StreamHeader, StreamRequest, StreamResponse, Verdict};
 use cortado_protocol::{Edge, content_hash};
 use tokio::sync::Notify;
 
@@ -43,6 +43,8 @@ pub(super) struct Generation {
     pub(super) is_open: bool,
     /// Those that do not end it.
     batches: BTreeMap<u64, Batch>,
+    /// Those whose numbers an end has taken, unless a verdict says otherwise.
+    outrun: BTreeMap<u64, Batch>,
     acknowledged: BTreeSet<u64>,
     /// The number of the batch that ends it, once that is acknowledged.
     last: Option<u64>,
@@ -70,11 +72,11 @@ impl Generation {
     /// acknowledged either, the next process sends another one after it.
     fn drop_outrun(&mut self, there: &[(u64, u64)]) {
         let end = content_hash(&[]);
-        self.batches.retain(|number, batch| {
-            batch.payload.is_empty()
-                || self.acknowledged.contains(number)
-                || !there.contains(&(*number, end))
-        });
+        self.outrun.extend(self.batches.extract_if(.., |number, batch| {
+            !batch.payload.is_empty()
+                && !self.acknowledged.contains(number)
+                && there.contains(&(*number, end))
+        }));
     }
 
     /// The time that a batch names.
@@ -98,18 +100,27 @@ impl Published {
     fn generation(&mut self, edge: Edge, producer: usize) -> &mut Generation {
         let at =
             self.generations.iter().rposition(|known| known.edge == edge).unwrap_or_else(|| {
-                let (is_open, batches, acknowledged, last) = Default::default();
+                let (is_open, batches, outrun, acknowledged, last) = Default::default();
                 self.generations.push(Generation {
                     edge,
                     producer,
                     is_open,
                     batches,
+                    outrun,
                     acknowledged,
                     last,
                 });
                 self.generations.len() - 1
             });
         &mut self.generations[at]
+    }
+
+    /// The members have decided which of two contents counts. An end that a coordinator has shown may lose to a batch.
+    pub(super) fn follow(&mut self, Verdict { edge, number, content }: &Verdict) {
+        let is_batch = content.meta == 0;
+        for own in self.generations.iter_mut().filter(|own| own.edge == *edge && is_batch) {
+            own.batches.extend(own.outrun.remove_entry(number));
+        }
     }
 
     /// Checks that every acknowledged batch counts, and all that a producer has delivered.
