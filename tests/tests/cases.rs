@@ -146,8 +146,8 @@ fn the_other_cases_name_their_cause_and_the_key_that_decides(cluster: Cluster) {
     let _ = run(total, &["--format", "csv"]).exits(2, &["looks like a total", "--read footer=1"]);
     gives_expected(total, &["--format", "csv", "--read", "footer=1"]);
 
-    let _ =
-        run(thousands, &[]).exits(2, &["1.000 with '.' between thousands", "decimal_separator"]);
+    let _ = run(thousands, &[])
+        .exits(2, &["2.000, which may have decimals or thousands", "decimal_separator"]);
     gives_expected(thousands, &["--format", "csv", "--read", "decimal_separator=,"]);
 
     let warned = run(formulas, &["--format", "csv", "--job", &cluster.job_id(1)]).ok();
@@ -195,7 +195,7 @@ fn what_can_not_be_read_is_refused_with_what_to_do(cluster: Cluster) {
     case("latin1", "", b"k,v\ncaf\xe9,1\n")
         .fails(&cluster, &["t.csv: line 2", "byte 8", "0xe9", "windows-1252"]);
     case("comma", "", b"k;v\na;1,500\n")
-        .fails(&cluster, &["two ways", "',' before decimals", "',' between thousands"]);
+        .fails(&cluster, &["1,500, which may have decimals or thousands", "decimal_separator=,"]);
     case("unknown", "encoding = 'klingon'", b"k,v\n").fails(&cluster, &["klingon", "WHATWG"]);
     let gzip =
         std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("cases/05-gzip/data/t/t.csv"));
@@ -209,7 +209,7 @@ fn what_can_not_be_read_is_refused_with_what_to_do(cluster: Cluster) {
 
 fn what_was_found_out_is_part_of_the_job_and_can_be_overruled(cluster: Cluster) {
     let bytes = b"k;v\na;1.500\nb;2.250\n";
-    Case::new(&cluster, "open", "", bytes).fails(&cluster, &["two ways"]);
+    Case::new(&cluster, "open", "", bytes).fails(&cluster, &["decimals or thousands"]);
     let points = Case::new(&cluster, "points", "decimal_separator = '.'", bytes);
     assert_eq!(result(&cluster, 1, &points.plan, &points.data).0, "k,n,s\na,1,1.50\nb,1,2.25\n");
     let commas = Case::new(&cluster, "commas", "decimal_separator = ','", bytes);
