@@ -212,6 +212,11 @@ fn a_batch_counts_if_it_wins_against_an_unacknowledged_end_under_its_number() {
 }
 
 #[test]
+fn a_publisher_whose_clock_stands_still_does_not_open_one_generation_twice() {
+    run(7_137_581, Scenario::of_seed(7_137_581));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }

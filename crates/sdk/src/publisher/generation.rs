@@ -85,10 +85,14 @@ impl From<ClientError> for NotOpened {
 
 /// Opens the next generation of a publisher whose batches can't be made again. Ending the one before may take as
 /// long as `ending`.
+///
+/// An outdated status may offer the number of a generation that this publisher has had. Only the time tells the
+/// coordinator that opening from a repeated one. So it is later than `last_opened_ms`, whatever the clock shows.
 pub(crate) async fn open_next(
     port: &impl Port,
     name: &str,
     backfill: bool,
+    last_opened_ms: i64,
     ending: Duration,
 ) -> Result<Opened, NotOpened> {
     let deadline = Instant::now() + port.patience();
@@ -106,7 +110,8 @@ pub(crate) async fn open_next(
             end_within(port, &before.publisher, ending).await.map_err(NotOpened::Blocked)?;
             continue;
         }
-        let publisher = next(&status, name, backfill)?;
+        let mut publisher = next(&status, name, backfill)?;
+        publisher.opened_ms = publisher.opened_ms.max(last_opened_ms + 1);
         match port.ask(StreamRequest::Open(publisher.clone())).await {
             Ok(_) => return Ok(Opened { publisher, before: Vec::new(), status }),
             // The coordinator may have changed, or may not know yet that the earlier generation has ended.

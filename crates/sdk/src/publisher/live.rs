@@ -102,6 +102,8 @@ pub struct Live<P> {
     /// The plan with what `ALTER STREAM` has changed, as of the newest schema set that it knows.
     altered: StreamPlan,
     open: Option<Generation>,
+    /// When its last generation was opened.
+    opened_ms: i64,
     watermark: Watermark,
     /// Windows that end by this time are retired.
     retired_ms: Option<i64>,
@@ -120,6 +122,7 @@ impl<P: Port> Live<P> {
             plan,
             options,
             open: None,
+            opened_ms: i64::MIN,
             retired_ms: None,
             is_stopping: false,
             sent_at: Instant::now(),
@@ -164,6 +167,7 @@ impl<P: Port> Live<P> {
         let Opened { publisher, status, .. } = self.open_any().await?;
         let (job, generation) = (self.port.job(), publisher.generation);
         tracing::info!(%job, publisher = publisher.name, generation, "opened");
+        self.opened_ms = publisher.opened_ms;
         self.learn(&status);
         self.learn_options(&schemas);
         Ok(Generation { publisher, next: 0, set, schemas })
@@ -172,12 +176,13 @@ impl<P: Port> Live<P> {
     async fn open_any(&self) -> Result<Opened, ClientError> {
         let LiveOptions { ref name, naming, backfill, .. } = self.options;
         if naming == Naming::Exact {
-            let opened = open_next(&self.port, name, backfill, self.port.patience()).await;
+            let patience = self.port.patience();
+            let opened = open_next(&self.port, name, backfill, self.opened_ms, patience).await;
             return opened.map_err(|(NotOpened::Blocked(error) | NotOpened::Failed(error))| error);
         }
         for number in 1..=NAMES {
             let name = if number == 1 { name.clone() } else { format!("{name}~{number}") };
-            match open_next(&self.port, &name, backfill, ENDING).await {
+            match open_next(&self.port, &name, backfill, self.opened_ms, ENDING).await {
                 Ok(opened) => return Ok(opened),
                 Err(NotOpened::Blocked(_)) => {}
                 Err(NotOpened::Failed(error)) => return Err(error),
