@@ -103,8 +103,8 @@ def compare(cluster: Cluster, data: Path, arguments: argparse.Namespace) -> bool
             wrong = wrong or difference(text, expected)
         one, other = statistics.median(ours), statistics.median(theirs)
         if arguments.kill:
-            seconds, text = with_kill(cluster, command, f"node-{number % NODES + 1}", one / 3)
-            wrong, killed = wrong or difference(text, expected), f"; {seconds:.2f} s with a node killed"
+            took, text = with_kill(cluster, command, f"node-{number % NODES + 1}", one / 3)
+            wrong, killed = wrong or difference(text, expected), f"; {took:.2f} s with a node killed"
         totals, equal = [totals[0] + one, totals[1] + other], equal + (wrong is None)
         print(f"| {number} | {one:.3f} | {other:.3f} | {one / other:.1f} | {wrong or 'equal'}{killed} |", flush=True)
     print(f"| all | {totals[0]:.2f} | {totals[1]:.2f} | {totals[0] / totals[1]:.2f} | {equal} of {len(chosen)} equal |")
@@ -117,31 +117,33 @@ def by_turns(title: str, runs: int, one: Callable[[], float], other: Callable[[]
     print(f"{title}: {first:.3f} s / {second:.3f} s = {first / second:.2f}")
 
 
-def against_plans(cluster: Cluster, work: Path, runs: int) -> None:
-    def seconds(*arguments: str | Path) -> float:
-        return measured(cluster.command(*map(str, arguments)), cluster.log)[0].seconds
+def seconds(cluster: Cluster, *arguments: str | Path) -> float:
+    return measured(cluster.command(*map(str, arguments)), cluster.log)[0].seconds
 
+
+def check_reports(expected: Path, found: Path) -> None:
+    for report in expected.glob("*.csv"):
+        if report.read_bytes() != (found / report.name).read_bytes():
+            raise SystemExit(f"{report.name} differs")
+
+
+def against_plans(cluster: Cluster, work: Path, runs: int) -> None:
     def job(plan: str, data: str) -> float:
-        return seconds("run", PLANS / plan, "--data", work / data, "--out", work / f"out-{plan}")
+        return seconds(cluster, "run", PLANS / plan, "--data", work / data, "--out", work / f"out-{plan}")
 
     for name, sales, users in [("smallest", "20", "20"), ("coffee", "620000", "1000000")]:
         if not (data := work / f"data-{name}").exists():
-            seconds("gen", "coffee", "--out", data, "--transactions-per-month", sales, "--users", users)
-    small = partial(seconds, "sql", "SELECT n_regionkey, count(*) FROM nation GROUP BY 1")
+            seconds(cluster, "gen", "coffee", "--out", data, "--transactions-per-month", sales, "--users", users)
+    small = partial(seconds, cluster, "sql", "SELECT n_regionkey, count(*) FROM nation GROUP BY 1")
     by_turns("small query / smallest job", 5 * runs, small, partial(job, "coffee.toml", "data-smallest"))
     sql, toml = (partial(job, plan, "data-coffee") for plan in ["coffee.sql", "coffee.toml"])
     by_turns("coffee.sql / coffee.toml", runs, sql, toml)
-    for report in (work / "out-coffee.toml").glob("*.csv"):
-        if report.read_bytes() != (work / "out-coffee.sql" / report.name).read_bytes():
-            raise SystemExit(f"{report.name} differs")
+    check_reports(work / "out-coffee.toml", work / "out-coffee.sql")
 
 
 def against_release(cluster: Cluster, programs: Path, data: Path, runs: int) -> None:
     """Times the queries and the coffee job by turns with other programs, and compares the job's reports."""
     work, queries = cluster.folder.parent, sorted((PLANS / "tpch").glob("*.sql"))
-
-    def seconds(own: Cluster, *arguments: str | Path) -> float:
-        return measured(own.command(*map(str, arguments)), own.log)[0].seconds
 
     def tpch(own: Cluster) -> float:
         return sum(seconds(own, "sql", "-f", query) for query in queries)
@@ -153,9 +155,7 @@ def against_release(cluster: Cluster, programs: Path, data: Path, runs: int) -> 
         seconds(other, "sql", LOAD, "--data", data)
         by_turns("TPC-H / other programs", runs, partial(tpch, cluster), partial(tpch, other))
         by_turns("coffee / other programs", 3 * runs, partial(job, cluster), partial(job, other))
-    for report in (work / "out-other").glob("*.csv"):
-        if report.read_bytes() != (work / f"out-{cluster.folder.name}" / report.name).read_bytes():
-            raise SystemExit(f"{report.name} differs")
+    check_reports(work / "out-other", work / f"out-{cluster.folder.name}")
 
 
 def main() -> None:
@@ -184,7 +184,7 @@ def main() -> None:
         cluster.up()
         if arguments.memory_mib:
             cluster.restart_with_memory(arguments.memory_mib)
-        print(f"load: {measured(cluster.command('sql', LOAD, '--data', str(data)), cluster.log)[0].seconds:.1f} s")
+        print(f"load: {seconds(cluster, 'sql', LOAD, '--data', data):.1f} s")
         if not compare(cluster, data, arguments):
             raise SystemExit("some results differ")
         if arguments.scale == "1" and not (arguments.queries or arguments.seed or arguments.kill):
