@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 
 use memchr::{memchr, memchr_iter, memchr2};
 
+pub use broken::hides_objects;
 use broken::{Broken, Context};
 use line_ends::{BOM, LineEnds, RS};
 use scanner::{Scanned, Scanner};
@@ -413,6 +414,12 @@ pub fn one_line(value: &[u8], most: usize) -> Cow<'_, [u8]> {
         }
     }
     line.into()
+}
+
+/// Whether a line is an array without elements. It is no object, and stands for none.
+#[must_use]
+pub fn is_empty_array(line: &[u8]) -> bool {
+    line.iter().filter(|byte| !byte.is_ascii_whitespace()).eq(b"[]")
 }
 
 /// Whether a text has the structure of one object.

@@ -2,7 +2,9 @@
 
 use std::io::Read;
 
-use cortado_json::splitter::{End, Limits, Sink, Splitter, one_line};
+use cortado_json::splitter::{
+    End, Limits, Sink, Splitter, hides_objects, is_empty_array, one_line,
+};
 
 use crate::error::invalid;
 use crate::ndjson::LINE_BYTES;
@@ -64,18 +66,14 @@ impl Sink for Lines {
     }
 
     fn other(&mut self, number: u64, line: &[u8], end: End) {
-        // The splitter joins lines with tabs.
-        let text = line.trim_ascii_start();
-        let begins_object =
-            |at: usize| text[..at].ends_with(b"\t") || text[..at].trim_ascii_end().ends_with(b"}");
         if end == End::OpenArray {
             let why = "an array of JSON or its element has no end: correct it, or get the file again if it is cut";
             self.failure.get_or_insert(format!("line {number}: {why}"));
-        } else if memchr::memchr_iter(b'{', text).any(begins_object) {
+        } else if hides_objects(line) {
             self.failure.get_or_insert(format!(
                 "line {number}: broken JSON runs into further objects: correct it"
             ));
-        } else if line.iter().filter(|byte| !byte.is_ascii_whitespace()).ne(b"[]") {
+        } else if !is_empty_array(line) {
             // The cut may be within a character.
             let end = line.utf8_chunks().next().filter(|_| line.len() > LINE_BYTES);
             self.put(number, end.map_or(line, |chunk| chunk.valid().as_bytes()));

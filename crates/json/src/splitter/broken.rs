@@ -9,6 +9,14 @@ use super::line_ends::{BOM, RS};
 /// them, so the text stays as broken as it was.
 const JOINT: u8 = b'\t';
 
+/// Whether an object begins within collected text: at the start of a further line, or behind another object.
+#[must_use]
+pub fn hides_objects(broken: &[u8]) -> bool {
+    let text = broken.trim_ascii_start();
+    let mut before = memchr::memchr_iter(b'{', text).map(|at| &text[..at]);
+    before.any(|text| text.ends_with(&[JOINT]) || text.trim_ascii_end().ends_with(b"}"))
+}
+
 /// Where broken text begins.
 #[derive(Clone, Copy)]
 pub(super) struct Context {

@@ -19,7 +19,7 @@
 mod tests;
 mod wrapper;
 
-use cortado_json::splitter::{End, Limits, Sink, Splitter, one_line};
+use cortado_json::splitter::{End, Limits, Sink, Splitter, is_empty_array, one_line};
 use cortado_protocol::Rules;
 use cortado_protocol::limits::EVENT_BYTES;
 use cortado_stream::StreamPlan;
@@ -96,8 +96,7 @@ impl Lines<'_, '_> {
     fn put(&mut self, number: u64, text: &[u8]) {
         let text = one_line(text, EVENT_BYTES);
         let line = Line::new(self.plan, self.rules, &text);
-        let solid = line.text.iter().filter(|byte| !byte.is_ascii_whitespace());
-        *self.has_content = *self.has_content || !line.is_blank() && solid.ne(b"[]");
+        *self.has_content = *self.has_content || !line.is_blank() && !is_empty_array(line.text);
         (self.out)(number, line);
     }
 }
