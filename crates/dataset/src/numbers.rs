@@ -92,6 +92,9 @@ impl<'c> Numbers<'c> {
             Self { reader, examples, units, has_bare, has_prefix, are_addresses, are_round };
         let mut greatest = BTreeMap::new();
         for value in values {
+            if greatest.len() > MOST_SHAPES {
+                return None;
+            }
             let known = match greatest.entry((shape(value), is_round(value))) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => {

@@ -1,7 +1,9 @@
 //! Finds a row that looks like the total of others. Only the user knows whether it is one: a customer may be called so.
 
-use cortado_engine::TableSchema;
+use std::cell::OnceCell;
+
 use cortado_engine::csv::Records;
+use cortado_engine::{Layout, TableSchema};
 
 use super::sample::{FIRST_RECORDS, Record, Sample, without_unit};
 use crate::footer::start_of_last;
@@ -41,20 +43,27 @@ pub(super) fn find(table: &TableSchema, samples: &[Sample]) -> Option<String> {
 /// The first rows of a file, and its last one if that is known.
 struct Rows<'s> {
     all: Vec<Record<'s>>,
-    /// For each numeric field, its number in each row.
-    numbers: Vec<(usize, Vec<Option<f64>>)>,
+    table: &'s TableSchema,
+    layout: Layout,
+    numbers: OnceCell<Vec<(usize, Vec<Option<f64>>)>>,
     is_whole: bool,
     has_last: bool,
 }
 
 impl<'s> Rows<'s> {
-    fn of(table: &TableSchema, sample: &'s Sample) -> Option<Self> {
+    fn of(table: &'s TableSchema, sample: &'s Sample) -> Option<Self> {
         let ((layout, records), is_whole) = (sample.records(table)?, sample.whole);
         let tail =
             sample.tail.as_ref().filter(|_| !is_whole).map(|tail| &tail[start_of_last(tail, 1)..]);
         let last = tail.and_then(|last| Records::new(table.files.dialect(), last, true).next());
         let has_last = is_whole || last.is_some();
         let all = Vec::from_iter(records.chain(last).filter(|row| words(row).next().is_some()));
+        Some(Self { all, table, layout, numbers: OnceCell::new(), is_whole, has_last })
+    }
+
+    /// For each numeric field, its number in each row. Most files have no row that needs them.
+    fn numbers(&self) -> &[(usize, Vec<Option<f64>>)] {
+        let Self { all, table, layout, .. } = self;
         let numeric =
             layout.columns().iter().filter(|(_, column)| table.columns[*column].is_numeric());
         let numbers = numeric.map(|&(field, column)| {
@@ -70,7 +79,7 @@ impl<'s> Rows<'s> {
             };
             (field, all.iter().map(number).collect())
         });
-        Some(Self { numbers: numbers.collect(), all, is_whole, has_last })
+        self.numbers.get_or_init(|| numbers.collect())
     }
 
     /// The fields in which a row has the sum of some others. Without a `tolerance` it may have more.
@@ -80,7 +89,7 @@ impl<'s> Rows<'s> {
         others: Vec<usize>,
         tolerance: Option<f64>,
     ) -> impl Iterator<Item = usize> {
-        self.numbers.iter().filter_map(move |(field, numbers)| {
+        self.numbers().iter().filter_map(move |(field, numbers)| {
             let (total, sum) =
                 (numbers[row]?, others.iter().filter_map(|at| numbers[*at]).sum::<f64>());
             let is_more = total.abs() >= sum.abs() * (1.0 - EXACT);
@@ -131,8 +140,8 @@ impl<'s> Rows<'s> {
             let counts = |all: &[Option<f64>]| {
                 all.windows(2).all(|pair| pair[0].map(|one| one + 1.0) == pair[1])
             };
-            field > 0 && self.numbers.len() == 1
-                || !self.numbers.iter().any(|(own, all)| *own == field && counts(all))
+            field > 0 && self.numbers().len() == 1
+                || !self.numbers().iter().any(|(own, all)| *own == field && counts(all))
         };
         words(last).next().is_some_and(is_label) && words(last).flatten().any(u8::is_ascii_digit)
             || (0..last.len()).any(is_lacking)
