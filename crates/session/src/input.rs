@@ -53,7 +53,10 @@ pub(crate) fn fields_for(table: &Table, given: &[String]) -> Vec<Field> {
             .max_by_key(|column| column.name == *name)
     };
     let field = |column: &StoredColumn| {
-        let is_declared = matches!(column.declared, Some(Declared::Type | Declared::Digits(_)));
+        let is_declared = matches!(
+            column.declared,
+            Some(Declared::Type | Declared::Digits(_) | Declared::Bits(_))
+        );
         Field {
             name: column.name.clone(),
             ty: if is_declared && !column.ty.is_bytes() { column.ty } else { Type::Text },

@@ -41,6 +41,7 @@ mod subquery;
 mod system_columns;
 mod table_function;
 mod uses;
+mod width;
 pub(crate) mod window;
 mod windowing;
 mod write;
@@ -138,6 +139,8 @@ struct Binder<'c> {
     used: Used,
     /// The columns of files that have no value, and the columns of subqueries that pass them on.
     nulls: BTreeSet<ColumnId>,
+    /// The columns of integers that PostgreSQL keeps in less than 64 bits.
+    narrow: BTreeSet<ColumnId>,
     /// The columns that get the values of `INSERT … VALUES`.
     inserted: Vec<StoredColumn>,
     /// The view whose query is being bound.
@@ -182,6 +185,7 @@ impl<'c> Binder<'c> {
             signature: &[],
             inside: None,
             has_named_view: false,
+            narrow: BTreeSet::new(),
             keyed: Vec::new(),
             open: Vec::new(),
             scanned: Vec::new(),

@@ -68,6 +68,8 @@ pub enum Choice {
     ExactResults,
     /// A list of `VALUES` is inserted in its order.
     WrittenOrder,
+    /// The sum of `integer` or `smallint` values is a `bigint`, and no `numeric`.
+    NarrowSums,
 }
 
 impl Choice {
@@ -79,7 +81,8 @@ impl Choice {
             Self::RoundedQuotients
             | Self::StrictCasts
             | Self::ExactResults
-            | Self::WrittenOrder => Dialect::Postgres,
+            | Self::WrittenOrder
+            | Self::NarrowSums => Dialect::Postgres,
             Self::Revised => Dialect::Postgres03,
             _ => Dialect::Postgres02,
         }

@@ -85,14 +85,8 @@ impl Compiler<'_> {
 
     /// The value of a cast, within the range of the integer type that it names.
     fn narrowed(&mut self, node: NodeId, name: &DataType, lenient: bool) -> NodeId {
-        let bits = match &*plain_name(name) {
-            _ if self.ty(node) != Type::Int || !self.program.has(Choice::StrictCasts) => {
-                return node;
-            }
-            "smallint" | "int2" => 16,
-            "integer" | "int" | "int4" => 32,
-            _ => return node,
-        };
+        let is_checked = self.ty(node) == Type::Int && self.program.has(Choice::StrictCasts);
+        let Some(bits) = Declared::bits_of(name).filter(|_| is_checked) else { return node };
         let op = Op::Call(Function::Narrow { bits, lenient }, [node].into());
         if !lenient {
             return self.node(op, Type::Int, &[node], true);
@@ -391,7 +385,8 @@ impl Compiler<'_> {
         let text = value.value.clone().into_string().ok_or_else(wrong)?;
         let node = self.text_literal(&text);
         self.check_literal(node, data_type, to)?;
-        if let Some(value) = self.literal_as(node, to)?.filter(|_| declared == Declared::Type) {
+        let is_plain = matches!(declared, Declared::Type | Declared::Bits(_));
+        if let Some(value) = self.literal_as(node, to)?.filter(|_| is_plain) {
             return Ok(value);
         }
         self.newer(&literal.to_string());

@@ -29,6 +29,8 @@ pub enum Declared {
     Varying,
     /// An array or a name of `pg_catalog` whose first item has the subscript 0.
     Vector,
+    /// An `integer` or a `smallint`, which has so many bits in PostgreSQL.
+    Bits(u8),
 }
 
 /// The longest `char(n)`.
@@ -44,6 +46,7 @@ enum Stored {
     Digits(u8),
     Length(u32),
     Vector,
+    Bits(u8),
 }
 
 impl From<Declared> for Stored {
@@ -56,6 +59,7 @@ impl From<Declared> for Stored {
             Declared::Padded(length) => Self::Length(VARYING + length),
             Declared::Varying => Self::Length(VARYING),
             Declared::Vector => Self::Vector,
+            Declared::Bits(bits) => Self::Bits(bits),
         }
     }
 }
@@ -72,6 +76,7 @@ impl From<Stored> for Declared {
                 _ => Self::Length(length),
             },
             Stored::Vector => Self::Vector,
+            Stored::Bits(bits) => Self::Bits(bits),
         }
     }
 }
@@ -139,8 +144,18 @@ impl Declared {
                     "name" | "bpchar" | "\"char\"" => Type::Text,
                     name => Type::named(name)?,
                 };
-                Some((ty, Self::Type))
+                let bits = Self::bits_of(other).filter(|_| settings.has(Choice::NarrowSums));
+                Some((ty, bits.map_or(Self::Type, Self::Bits)))
             }
+        }
+    }
+
+    /// The bits of a type of integers that has less than 64.
+    pub fn bits_of(name: &DataType) -> Option<u8> {
+        match &*plain_name(name) {
+            "smallint" | "int2" => Some(16),
+            "integer" | "int" | "int4" => Some(32),
+            _ => None,
         }
     }
 
@@ -162,6 +177,7 @@ impl Declared {
             (Self::Digits(digits), _) if ty.is_timestamp() => format!("timestamp({digits})"),
             (Self::Length(length), _) => format!("varchar({length})"),
             (Self::Varying, _) => "varchar".to_owned(),
+            (Self::Bits(bits), _) => if bits == 16 { "smallint" } else { "integer" }.to_owned(),
             (Self::Padded(length), _) => format!("char({length})"),
             _ => format!("{ty:#}"),
         }

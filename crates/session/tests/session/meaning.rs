@@ -21,6 +21,58 @@ fn integers_are_divided_only_by_choice() {
     bench.fails("SET dialect = 'postgres'; RESET dialect; SELECT 7 / 2", &["divides integers"]);
 }
 
+#[test]
+fn the_sum_of_narrow_integers_is_an_integer() {
+    let bench = Bench::with(&[("a.csv", "n\n3\n4\n")]);
+    let table = "CREATE TABLE t (n integer, s smallint, b bigint, d date);
+        INSERT INTO t VALUES (3, 3, 3, '2025-01-04'), (4, 4, 4, '2025-01-05');
+        CREATE TABLE copied AS SELECT n FROM t; CREATE VIEW v AS SELECT n, n::bigint AS b FROM t";
+    for (value, from, expected) in [
+        ("n", "t", "3"),
+        ("DISTINCT t.s", "t", "3"),
+        ("b", "t", "3.500000"),
+        ("n::bigint", "t", "3.500000"),
+        ("b::int", "t", "3"),
+        ("n + 0 * b", "t", "3.500000"),
+        ("coalesce(n, 0) * 1", "t", "3"),
+        ("CASE WHEN b = 3 THEN 1 ELSE 0 END", "t", "0"),
+        ("d - date '2025-01-01'", "t", "3"),
+        ("length(repeat('x', n))", "t", "3"),
+        ("n", "copied", "3"),
+        ("n", "v", "3"),
+        ("b", "v", "3.500000"),
+        ("n", "(SELECT * FROM t ORDER BY d LIMIT 2) AS own", "3"),
+        ("n", "(SELECT max(n) AS n FROM t GROUP BY d) AS own", "3"),
+        ("n", "(SELECT sum(n) AS n FROM t GROUP BY d) AS own", "3.500000"),
+        ("n", "(SELECT n FROM t UNION ALL SELECT 0) AS own", "3"),
+        ("n", "(SELECT n FROM t UNION ALL SELECT 0::bigint) AS own", "3.500000"),
+        ("n", "(VALUES (3), (NULL), (4)) AS own (n)", "3"),
+        ("n", "(VALUES (3), (4000000000)) AS own (n)", "2000000001.500000"),
+        ("n", "generate_series(3, 4) AS n", "3"),
+        (
+            "n",
+            "(WITH RECURSIVE r (n) AS (SELECT 3 UNION SELECT n + 1 FROM r WHERE n < 4) FROM r) AS own",
+            "3",
+        ),
+        ("n", "'a.csv'", "3.500000"),
+    ] {
+        let query = format!("SELECT sum({value}) / 2 FROM {from}");
+        bench.expect(
+            &format!("{table}; SET integer_division = 'truncate'; {query}"),
+            expected,
+            None,
+        );
+        match expected.contains('.') {
+            true => bench.expect(&format!("{table}; {query}"), expected, None),
+            false => bench.fails(&format!("{table}; {query}"), &["divides integers"]),
+        }
+    }
+    let old = format!("{table}; SET dialect = 'postgres-0.3'; SELECT sum(n) / 2 = 3.5 FROM t");
+    bench.expect(&old, "true", None);
+    let shown = r#""CREATE TABLE ""copied"" (""n"" integer)""#;
+    bench.expect(&format!("{table}; SHOW CREATE TABLE copied"), shown, None);
+}
+
 /// The values are those of PostgreSQL 15, without the zeros at their ends.
 #[test]
 fn a_quotient_is_rounded_as_in_postgres() {

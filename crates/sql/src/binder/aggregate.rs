@@ -160,7 +160,7 @@ impl Block<'_, '_> {
             let value = self.filtered(value, filter, call, false)?;
             return self.of_intervals(kind, value, call, over);
         }
-        let mut value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
+        let value = self.filtered(value, filter, call, kind.rule().numbers_only)?;
         let kind = match kind {
             AggregateKind::Average if self.binder.has(Choice::RoundedQuotients) => {
                 AggregateKind::Mean
@@ -168,18 +168,24 @@ impl Block<'_, '_> {
             AggregateKind::Average if self.binder.is_corrected() => AggregateKind::Quotient,
             kind => kind,
         };
-        match kind {
-            AggregateKind::Min | AggregateKind::Max => {}
-            AggregateKind::Count if call.is_distinct && over.is_none() => {
-                return Ok(self.reduce(AggregateKind::CountDistinct, Some(value), None));
+        let is_bigint = (kind, self.binder.ty(value)) == (AggregateKind::Sum, Type::Int)
+            && call.args.iter().all(|arg| self.is_narrow(arg));
+        let reduced = match kind {
+            _ if !call.is_distinct => self.reduce(kind, Some(value), over),
+            AggregateKind::Min | AggregateKind::Max => self.reduce(kind, Some(value), over),
+            AggregateKind::Count if over.is_none() => {
+                self.reduce(AggregateKind::CountDistinct, Some(value), None)
             }
-            _ if call.is_distinct && self.selects(over) => {
-                return Ok(self.reduce_selected(kind, value, Selection::Distinct));
+            _ if self.selects(over) => self.reduce_selected(kind, value, Selection::Distinct),
+            _ => {
+                let value = self.once(value, over);
+                self.reduce(kind, Some(value), over)
             }
-            _ if call.is_distinct => value = self.once(value, over),
-            _ => {}
+        };
+        match is_bigint {
+            true => self.binder.converted(reduced, Type::Int).map_err(|why| wrong(why, call.at)),
+            false => Ok(reduced),
         }
-        Ok(self.reduce(kind, Some(value), over))
     }
 
     /// The argument of `count`, which may be a row. Equal ones get equal bytes.

@@ -84,6 +84,7 @@ impl Binder<'_> {
         let (mut columns, mut nodes) = (Vec::new(), Vec::new());
         for (name, node) in values {
             let column = self.column(name, node);
+            self.set_width(column.id, self.reads_narrow(node));
             let scalars = &mut self.plan.scalars;
             let declared = scalars
                 .as_column(node)

@@ -89,6 +89,10 @@ impl Binder<'_> {
             self.conformed(rows, &fields, is_distinct).map_err(|why| mismatch(why, name.span))
         });
         let (inputs, name, named) = ([start?, step?], name.value.clone(), self.declared(&fields));
+        // As in PostgreSQL, the start decides.
+        for (column, first) in named.iter().zip(&inputs[0].1) {
+            self.set_width(column.id, self.narrow.contains(first));
+        }
         let columns = named.iter().map(|column| column.id).collect();
         let recursion = Recursion { number, name, columns, round: number, inputs, is_distinct };
         let order = vec![SortKey::ascending(recursion.round)];

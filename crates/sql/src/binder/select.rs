@@ -52,6 +52,11 @@ impl Binder<'_> {
         };
         let width = items.len();
         check_width(width, at)?;
+        let is_narrow = |item: &Item<'_>| match item.expr {
+            Some(expr) => block.is_narrow(expr),
+            None => block.binder.reads_narrow(item.node),
+        };
+        let narrow = Vec::from_iter(items.iter().map(is_narrow));
         let mut relation = block.conditions(select.selection.as_ref())?.apply(relation);
         let mut keys = block.keys(&select.group_by, &mut items)?;
         if select.having.is_some() || !block.grouping.aggregates.is_empty() {
@@ -107,6 +112,7 @@ impl Binder<'_> {
         keys.iter_mut().for_each(|keys| block.add_determined(keys));
         let mut rows = block.stack(relation, keys, Results { items, having, qualify })?;
         let ids = rows.ids();
+        ids.iter().zip(narrow).for_each(|(id, is_narrow)| self.set_width(*id, is_narrow));
         rows.columns.truncate(width);
         rows.order = order.iter().map(|key| SortKey { column: ids[key.column], ..*key }).collect();
         if select.distinct == Some(Distinct::Distinct) {

@@ -63,6 +63,8 @@ impl Binder<'_> {
                 return Err(wrong("a subquery in VALUES is not supported; write SELECT", at));
             }
         }
+        let is_narrow = |at| written.iter().all(|row| block.is_narrow(&row.content[at]));
+        let narrow = Vec::from_iter((0..width).map(is_narrow));
         for (at, ty) in inserted.iter().map(carrier).enumerate().take(width) {
             let types: Vec<_> = rows
                 .iter()
@@ -82,7 +84,8 @@ impl Binder<'_> {
         let columns = (1..=width).map(|number| format!("column{number}"));
         let columns =
             self.unified(columns, &mut rows).map_err(|why| mismatch(why, values.span()))?;
-        let ids = columns.iter().map(|column| column.id).collect();
+        let ids = Vec::from_iter(columns.iter().map(|column| column.id));
+        ids.iter().zip(narrow).for_each(|(id, is_narrow)| self.set_width(*id, is_narrow));
         Ok(Rows::new(Relation::Values { columns: ids, rows }, columns))
     }
 
@@ -114,11 +117,14 @@ impl Binder<'_> {
             let nodes: Vec<_> = rows.iter().map(|row| row[at]).collect();
             let named = |why| format!("column '{name}': {why}");
             let ty = self.common_type(&nodes).map_err(named)?;
+            let is_narrow =
+                nodes.iter().all(|node| self.reads_narrow(*node) || self.is_literal(*node));
             for row in rows.iter_mut() {
                 row[at] = self.converted(row[at], ty).map_err(named)?;
             }
             let mut column = self.column(name, rows[0][at]);
             column.literal = column.literal.filter(|first| nodes.iter().all(|node| node == first));
+            self.set_width(column.id, is_narrow);
             columns.push(column);
         }
         Ok(columns)

@@ -47,6 +47,7 @@ impl<'c> Binder<'c> {
                 _ => matches!(own, Declared::Padded(_)),
             });
             self.plan.scalars.program.remarks.declared.extend(declared.map(|own| (*id, own)));
+            self.set_width(*id, matches!(stored.columns[*at].declared, Some(Declared::Bits(_))));
         }
         let first = scope.0.first().map(|entry| entry.id);
         if stored.masks.is_empty() && !stored.shows_ids && !self.may_name_rows {

@@ -33,10 +33,12 @@ impl Binder<'_> {
         let at = function.name.span();
         self.used.selects += 1;
         let ordinality = self.plan.scalars.declare("ordinality", Type::Int);
-        let (relation, mut entries) =
-            Block::new(self, &Scope::default(), env, "the arguments of a function in FROM")
-                .rows_of_call(&name, function, ordinality)?;
+        let scope = Scope::default();
+        let block = Block::new(self, &scope, env, "the arguments of a function in FROM");
+        let is_narrow = block.gives_narrow(&function);
+        let (relation, mut entries) = block.rows_of_call(&name, function, ordinality)?;
         check_width(entries.len(), at)?;
+        entries.iter().for_each(|entry| self.set_width(entry.id, is_narrow));
         if let ([only], Some(alias)) = (&mut entries[..], alias)
             && only.name == name
         {
