@@ -40,7 +40,15 @@ fn a_stream_needs_a_key_and_its_numbers(cluster: Cluster) {
 
     let answer = meter.try_post(&[json!({ "id": "a", "m": 5 }), json!({ "id": "b", "n": 5 })]);
     assert_eq!((answer.status, &answer.receipt()["dead"][0]["path"]), (422, &json!("/n")));
-    meter.csv("INSERT INTO usage (id, n, retries) VALUES ('c', 1, NULL), ('d', 1, 4)");
+    meter.csv("INSERT INTO usage (id, time, n, retries) VALUES ('c', DEFAULT, 1, DEFAULT), ('d', now(), 1, 4)");
+    meter.csv("UPDATE usage SET retries = DEFAULT WHERE id = 'c'");
+    for null in [
+        "INSERT INTO usage (id, n, retries) VALUES ('e', 1, NULL)",
+        "INSERT INTO usage (id, n, time) SELECT 'e', 1, NULL::timestamptz",
+        "UPDATE usage SET retries = NULL",
+    ] {
+        meter.sql(null).run().exits(2, &["has a default, and so takes no null"]);
+    }
     meter.csv("ALTER STREAM usage ADD COLUMN tip bigint DEFAULT -2; VACUUM usage");
     let sums = "SELECT sum(n), sum(cached), sum(retries) = 7, sum(tip) FROM usage";
     assert_eq!(meter.rows(sums), json!([[7, null, true, -6]]));

@@ -105,6 +105,9 @@ enum BadRow {
     TooLong,
     #[error("the query has not named its event")]
     NoTarget,
+    /// The event would read it as that default.
+    #[error("the column '{0}' has a default, and so takes no null; write DEFAULT, or use coalesce")]
+    NullForDefault(String),
     /// A value does not fit its column.
     #[error("{0}")]
     Misfit(ValueError),
@@ -118,6 +121,7 @@ impl BadRow {
         match self {
             Self::Misfit(ValueError::Check(_)) => SqlState::CHECK,
             Self::Misfit(ValueError::Null { .. } | ValueError::NullAt { .. })
+            | Self::NullForDefault(_)
             | Self::Invalid { is_null: true, .. } => SqlState::NOT_NULL,
             _ => SqlState::INVALID_ARGUMENT,
         }
@@ -212,6 +216,8 @@ struct Writer<'s> {
     assigner: Assigner<'s>,
     /// The place of the time of arrival among the values, if a statement gives it.
     arrival: Option<usize>,
+    /// The places and the names of the values whose columns have defaults.
+    defaulted: Vec<(usize, &'s String)>,
     zone: &'s TimeZone,
     /// The places and the types of the values that become instants by that zone, or texts of instants.
     local: Vec<(usize, Type)>,
@@ -239,6 +245,10 @@ impl<'s> Writer<'s> {
             .filter(|at| *zone != TimeZone::UTC && is_local(wanted[*at]))
             .map(|at| (at, wanted[at].1))
             .collect();
+        let has_default = |(_, name): &(usize, &String)| {
+            schema.columns.find(name).is_ok_and(|column| column.default().is_some())
+        };
+        let defaulted = names.iter().enumerate().filter(has_default).collect();
         let time = schema.columns.time().filter(|_| schema.plan.timing() == Timing::Arrival);
         let arrival = wanted
             .iter()
@@ -247,7 +257,18 @@ impl<'s> Writer<'s> {
         let assigner = Assigner::new(&schema.columns, &wanted)
             .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why.message))?;
         let (arrival_ms, now_ms) = (*arrival_ms, *now_ms);
-        Ok(Self { schema, schemas, form, assigner, arrival, zone, local, arrival_ms, now_ms })
+        Ok(Self {
+            schema,
+            schemas,
+            form,
+            assigner,
+            arrival,
+            defaulted,
+            zone,
+            local,
+            arrival_ms,
+            now_ms,
+        })
     }
 
     fn event_in_zone(&self, values: &Values<'_>) -> Result<Event, BadRow> {
@@ -272,6 +293,9 @@ impl<'s> Writer<'s> {
     }
 
     fn event(&self, values: &Values<'_>) -> Result<Event, BadRow> {
+        if let Some((_, name)) = self.defaulted.iter().find(|(at, _)| values[*at].is_none()) {
+            return Err(BadRow::NullForDefault((*name).clone()));
+        }
         let (target, json) = match self.form {
             Form::Values(_) => {
                 let own = values

@@ -172,13 +172,14 @@ fn correction(change: &Change, schema: &StreamSchema) -> Result<Query, Error> {
     let mut values = Vec::new();
     for Assignment { column, value } in assignments {
         let undefined = |why| Error::coded(SqlState::UNDEFINED_COLUMN, why);
-        if schema.columns.find(column).map_err(undefined)?.identifies(&schema.plan) {
+        let own = schema.columns.find(column).map_err(undefined)?;
+        if own.identifies(&schema.plan) {
             let message = format!(
                 "the column '{column}' belongs to the key or the time of an event; DELETE the event, and INSERT one with another key"
             );
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
-        values.push(format!("({})", value.as_deref().unwrap_or("NULL")));
+        values.push(format!("({})", value.as_deref().or(own.default()).unwrap_or("NULL")));
     }
     let [id, time, horizon, line] = hidden_of(alias);
     let order = others.as_ref().map(|_| format!(" ORDER BY {id}, {time}")).unwrap_or_default();

@@ -167,9 +167,12 @@ async fn as_copy(
 
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
 fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
-    let column = |field: Field| StoredColumn {
-        declared: (!field.ty.is_number()).then_some(Declared::Type),
-        ..StoredColumn::new(field.name, field.ty)
+    let column = |field: Field| {
+        let default = schema.columns.find(&field.name).ok().and_then(Column::default);
+        let mut column = StoredColumn::new(field.name, field.ty);
+        column.declared = (!field.ty.is_number()).then_some(Declared::Type);
+        column.constraints.default = default.map(str::to_owned);
+        column
     };
     Target {
         columns: schema.columns.typed().into_iter().map(column).collect(),
