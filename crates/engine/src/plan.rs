@@ -225,10 +225,9 @@ impl Plan {
         String::from_utf8(text).ok()
     }
 
-    /// Whether it is a load that may have [misfits](crate::sql::Misfit).
-    #[must_use]
-    pub fn checks_values(&self) -> bool {
-        !self.compiled.found.checks.is_empty()
+    /// The misfits that it may have, if it is a load.
+    pub fn misfits(&self) -> impl Iterator<Item = crate::sql::Misfit> {
+        self.compiled.found.checks.iter().map(|(_, misfit)| *misfit)
     }
 
     /// The columns of the table that its rows are for.

@@ -37,7 +37,7 @@ pub(super) fn is_text(catalog: &Catalog, times: &FileTimes) -> bool {
     type_of(&catalog.files[&times.pattern].columns[times.column].1) == Some(Type::Text)
 }
 
-fn type_of(described: &Value) -> Option<Type> {
+pub(super) fn type_of(described: &Value) -> Option<Type> {
     Some(ColumnType::parse(described.get("type").unwrap_or(described).as_str()?)?.0.ty)
 }
 
@@ -72,12 +72,12 @@ fn shape(format: &str) -> Option<Vec<Item>> {
 }
 
 /// What the user has to know if the query uses the column elsewhere, or if it can't be read as the stream says.
-pub(super) fn warning(catalog: &Catalog, times: &FileTimes, is_applied: bool) -> String {
+pub(super) fn remark(catalog: &Catalog, times: &FileTimes, is_applied: bool) -> String {
     let FileTimes { pattern, column, target, .. } = times;
     let (name, target) = (&catalog.files[pattern].columns[*column].0, &target.name);
     let effect = match is_applied {
         true => "the whole query, also its conditions, reads it with",
-        false => "the query needs its guessed type, so its times may be read without",
+        false => "the query needs its guessed type, so its times would be read without",
     };
     format!(
         "'{pattern}': the column '{name}' goes into the stream's column '{target}', and {effect} the FORMAT and the \

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use cortado_formats::schema::{FileTable, Format};
 use cortado_sql::binder::{FileTimes, Loss, Retyped};
-use cortado_sql::{Catalog, Unprepared};
+use cortado_sql::{Catalog, SqlError, Unprepared};
 use cortado_types::{SqlState, Type};
 
 use super::compiled::Planned;
@@ -52,9 +52,10 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
             Err(_) => kept.extend(free),
         }
     }
-    let (mut planned, named) = with_stream_times((planned, named), &settled, &times, plan);
-    planned.0.warnings.extend(kept.iter().map(|column| warning(catalog, column)));
-    Ok((planned, named))
+    if let Some(changed) = kept.iter().find(|column| !is_exact(catalog, column)) {
+        return Err(needs_guess(catalog, changed));
+    }
+    with_stream_times((planned, named), &settled, &times, plan)
 }
 
 /// The plan whose files have the formats and zones of the stream that gets their times.
@@ -63,7 +64,7 @@ fn with_stream_times(
     catalog: &Catalog,
     all: &[FileTimes],
     plan: &impl Fn(&Catalog) -> Outcome,
-) -> (Planned, Catalog) {
+) -> Outcome {
     let (mut settled, mut warnings) = (Cow::Borrowed(catalog), Vec::new());
     for times in all {
         let Some(described) = file_times::description(&catalog.files[&times.pattern], times) else {
@@ -77,28 +78,35 @@ fn with_stream_times(
         // An expression over texts would mean something else over times.
         let needs_text = times.is_used && file_times::is_text(catalog, times);
         let better = if needs_text { None } else { plan(&tried).ok() };
-        if times.is_used || better.is_none() {
-            warnings.push(file_times::warning(catalog, times, better.is_some()));
-        }
-        if let Some(better) = better {
-            (best, settled) = (better, Cow::Owned(tried));
-        }
+        let remark = |is_applied| file_times::remark(catalog, times, is_applied);
+        (best, settled) = (better.ok_or_else(|| doubt(remark(false)))?, Cow::Owned(tried));
+        warnings.extend(times.is_used.then(|| remark(true)));
     }
     best.0.0.warnings.extend(warnings);
-    best
+    Ok(best)
 }
 
-fn warning(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -> String {
+fn doubt(message: String) -> Unprepared {
+    SqlError { message, place: None, code: SqlState::TYPE_MISMATCH }.into()
+}
+
+/// Whether the values of a column are written as the files have them.
+fn is_exact(catalog: &Catalog, Retyped { pattern, column, .. }: &Retyped) -> bool {
+    let files = &catalog.files[pattern];
+    file_times::type_of(&files.columns[*column].1) == Some(Type::Int) && is_plain(files, *column)
+}
+
+fn needs_guess(catalog: &Catalog, Retyped { pattern, column, loss, .. }: &Retyped) -> Unprepared {
     let name = &catalog.files[pattern].columns[*column].0;
     let ty = loss.remedy();
     let effect = match loss {
-        Loss::Offsets => "gets any time with an offset as in UTC",
-        Loss::Characters | Loss::Digits => "may get other characters than the files have",
+        Loss::Offsets => "would get the times without their offsets",
+        Loss::Characters | Loss::Digits => "might get other characters than the files have",
     };
-    format!(
+    doubt(format!(
         "'{pattern}': the query needs the guessed type of the column '{name}', so the column that it goes into {effect}; say --types \
          '{name}={ty}', and cast where the query calculates"
-    )
+    ))
 }
 
 /// Whether the characters of a column of decimals are their text, but for zeros. A cast then keeps them: `7.10` is not `7.1`.

@@ -77,7 +77,7 @@ impl Run<'_> {
                 Box::pin(self.with(cx).write_in_stages(table, (name, work), searched, kept)).await?
             }
         };
-        check_lengths(cx, table, &written)?;
+        check_values(cx, table, &written)?;
         table.widen(&written.columns).map(|()| written)
     }
 
@@ -175,16 +175,36 @@ impl Runner {
     }
 }
 
-fn check_lengths(cx: StatementContext<'_>, table: &Table, written: &Written) -> Result<(), Error> {
-    let too_long = written.misfits.iter().find(|(_, misfit)| *misfit == Misfit::TooLong);
-    if let Some(column) = too_long.and_then(|(at, _)| table.columns.get(*at))
-        && cx.settings().has(Choice::StrictLength)
-    {
-        let (name, ty) = (&column.name, column.type_name());
-        let message = format!("a text is too long for the column '{name}', which is {ty}");
-        return Err(Error::coded(SqlState::TOO_LONG, message));
+/// Whether a misfit fails its statement. A load can't have such a one: the cluster commits that by itself.
+pub(crate) fn is_refused(cx: StatementContext<'_>, misfit: Misfit) -> bool {
+    match misfit {
+        Misfit::TooLong => cx.settings().has(Choice::StrictLength),
+        Misfit::LostTime => cx.settings().has(Choice::StrictCasts),
+        Misfit::Widened(_) | Misfit::Rounded => false,
     }
-    Ok(())
+}
+
+fn check_values(cx: StatementContext<'_>, table: &Table, written: &Written) -> Result<(), Error> {
+    let mut refused = written.misfits.iter().filter(|(_, misfit)| is_refused(cx, *misfit));
+    let Some((column, misfit)) =
+        refused.find_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))
+    else {
+        return Ok(());
+    };
+    let (name, ty) = (&column.name, column.type_name());
+    Err(match misfit {
+        Misfit::TooLong => Error::coded(
+            SqlState::TOO_LONG,
+            format!("a text is too long for the column '{name}', which is {ty}"),
+        ),
+        _ => Error::coded(
+            SqlState::INVALID_TIME,
+            format!(
+                "the column '{name}' has dates only because its first rows had, and would lose times of day; ALTER TABLE … \
+             ALTER COLUMN … TYPE timestamp keeps them, and a cast to date leaves them out"
+            ),
+        ),
+    })
 }
 
 /// Warns of the values that did not fit their columns.

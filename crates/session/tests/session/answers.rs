@@ -47,12 +47,7 @@ fn a_value_that_does_not_fit_its_column_gives_a_warning() {
         ("(a decimal(4, 2))", "1.005", "1.01", None),
         ("AS SELECT 0.5 a", "0.25", "0.25 0.5", Some("no declared scale")),
         ("AS SELECT 0.5 a", "0.200", "0.2 0.5", None),
-        (
-            "AS SELECT date '2025-01-01' a",
-            "timestamp '2025-01-02 10:00'",
-            "2025-01-01 2025-01-02",
-            Some("times of day"),
-        ),
+        ("AS SELECT date '2025-01-01' a", "timestamp '2025-01-02'", "2025-01-01 2025-01-02", None),
     ] {
         Bench::with(&[]).expect(
             &format!("CREATE TABLE t {table}; INSERT INTO t VALUES ({value}); FROM t"),
@@ -60,6 +55,10 @@ fn a_value_that_does_not_fit_its_column_gives_a_warning() {
             warning,
         );
     }
+    let timed = "CREATE TABLE t AS SELECT date '2025-01-01' a; INSERT INTO t VALUES (timestamp '2025-01-02 10:00'); FROM t";
+    Bench::with(&[]).fails(timed, &["would lose times of day"]);
+    let old = format!("SET dialect = 'postgres-0.3'; {timed}");
+    Bench::with(&[]).expect(&old, "2025-01-01 2025-01-02", Some("times of day"));
 }
 
 #[test]

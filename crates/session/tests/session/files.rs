@@ -83,7 +83,7 @@ fn a_table_keeps_the_values_of_later_files() {
         |query| format!("CREATE TABLE t (k text, v text); INSERT INTO t {query}; SELECT v FROM t");
     bench.expect(&insert("FROM 'b.csv'"), "0.04 3.10 4", None);
     bench.expect(&insert("SELECT DISTINCT k, v FROM 'b.csv'"), "0.04 3.10 4", None);
-    bench.expect(&insert("SELECT * FROM 'b.csv' WHERE v > 3.5"), "4.00", Some("--types 'v=text'"));
+    bench.fails(&insert("SELECT * FROM 'b.csv' WHERE v > 3.5"), &["--types 'v=text'"]);
     bench.expect(&insert("BY NAME FROM 'c.csv'"), "x", None);
     bench.expect(&insert("FROM 'c.csv'"), "y", Some("'v' goes into the column 'k'"));
 }
@@ -162,22 +162,17 @@ fn the_sample_decides_no_name_and_no_mistake() {
 #[test]
 fn each_column_of_a_table_gets_what_the_file_means() {
     let bench = Bench::with(&[("a.csv", "p;q;t\n1.234;1,5;2025-04-01T00:30:00+02:00\n")]);
-    for (table, list, rows, warning) in [
-        ("(s text, x decimal(9, 2))", "p, p", "1234,1234.00", Some("other characters")),
-        ("(s text)", "q::text", "1.5", Some("other characters")),
-        (
-            "(d date, l timestamp, i timestamptz)",
-            "t, t, t",
-            "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00+00",
-            None,
-        ),
-        ("AS SELECT date '2024-01-01' d", "t", "2024-01-01 2025-04-01", Some("times of day")),
+    let insert = |table: &str, list: &str| {
+        format!("CREATE TABLE t {table}; INSERT INTO t SELECT {list} FROM 'a.csv'; FROM t")
+    };
+    let times = "2025-04-01,2025-04-01 00:30:00,2025-03-31 22:30:00+00";
+    bench.expect(&insert("(d date, l timestamp, i timestamptz)", "t, t, t"), times, None);
+    for (table, list, cause) in [
+        ("(s text, x decimal(9, 2))", "p, p", "other characters"),
+        ("(s text)", "q::text", "other characters"),
+        ("AS SELECT date '2024-01-01' d", "t", "times of day"),
     ] {
-        bench.expect(
-            &format!("CREATE TABLE t {table}; INSERT INTO t SELECT {list} FROM 'a.csv'; FROM t"),
-            rows,
-            warning,
-        );
+        bench.fails(&insert(table, list), &[cause]);
     }
 }
 

@@ -5,8 +5,8 @@
 
 use cortado_engine::blocks::Written;
 use cortado_engine::sql::{
-    self, Catalog, Choice, Constraints, Declared, Duplicates, Insert, Loaded, NewTable, OnConflict,
-    Query, StoredColumn, Work, key_of,
+    self, Catalog, Choice, Constraints, Duplicates, Insert, Loaded, NewTable, OnConflict, Query,
+    Work, key_of,
 };
 use cortado_protocol::catalog::{Content, Keys, ObjectKind, schema_of};
 use cortado_protocol::rights::Right;
@@ -27,7 +27,7 @@ use crate::names::{
 };
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
-use crate::runner::writes::warn_of_values;
+use crate::runner::writes::{is_refused, warn_of_values};
 use crate::statements::checks::add_checks;
 use crate::statements::heap::apart;
 use crate::statements::plain_views::check_views;
@@ -323,11 +323,6 @@ async fn try_load(
     given: &[String],
     query: &Query,
 ) -> Result<Option<Answer>, Error> {
-    let is_strict = run.cx.env.variables.settings().has(Choice::StrictLength);
-    let is_checked = |column: &StoredColumn| {
-        column.constraints.not_null
-            || is_strict && column.declared.and_then(Declared::length).is_some()
-    };
     if !run.cx.is_alone()
         || table.temporary.is_some()
         || run.txn.principal().caller.may_with(Right::Change, &table.owner).is_err()
@@ -335,7 +330,7 @@ async fn try_load(
         || run.cx.env.max_rejects.needs_count()
         || !table.checks.is_empty()
         || table.extras.are_binding()
-        || table.columns.iter().any(is_checked)
+        || table.columns.iter().any(|column| column.constraints.not_null)
     {
         return Ok(None);
     }
@@ -345,6 +340,9 @@ async fn try_load(
     let planned =
         run.runner.planner().try_plan(run.txn, run.cx, Lookup::Fresh, &[], prepare).await?;
     let Some((prepared, sources)) = planned else { return Ok(None) };
+    if prepared.plan.misfits().any(|misfit| is_refused(run.cx, misfit)) {
+        return Ok(None);
+    }
     let mut job = Job::new(prepared, sources.root, run.runner.planner().finder()).await?;
     let mut purpose = Purpose::Create;
     if !table.columns.is_empty() {
@@ -355,7 +353,7 @@ async fn try_load(
     if !run.cx.env.options.detach {
         return run_load(run, table, job, purpose).await.map(Some);
     }
-    if job.prepared.plan.checks_values() {
+    if job.prepared.plan.misfits().next().is_some() {
         let warning = "values that do not fit their columns are not reported here; the job's result lists such columns";
         run.cx.warn(warning);
     }
