@@ -254,7 +254,6 @@ fn look(
     }
     let sniffed = dataset::sniff(data, &source.plan.clone().under(Rules::NEWEST))?;
     output::note(&sniffed.note);
-    sniffed.warnings.iter().for_each(|warning| output::warn(warning));
     let PlanSource { plan, text } = match sniffed.options.is_empty() {
         true => source.clone(),
         false => PlanSource::parse(sniffed.complete(&source.text), name)?,

@@ -43,8 +43,6 @@ pub struct Discovered {
     pub table: FileTable,
     /// A line that says what they are taken for.
     pub note: String,
-    /// What changes no amount, and is still worth a look.
-    pub warnings: Vec<String>,
     /// Whether some rows were not seen. These may have other keys, or values that contradict a type.
     #[serde(default)]
     pub is_sample: bool,
@@ -89,6 +87,14 @@ fn complete(
         Format::Parquet => of_parquet(root, names, depth, &mut found)?,
     };
     contents.columns.add_folders(names);
+    if let Some(file) = contents.with_blank_lines.filter(|_| table.files.null.is_none()) {
+        // Folders give such a row values.
+        let has_keys = contents.columns.all().iter().any(|column| column.is_folder);
+        found.doubt(if has_keys { Doubted::Rows } else { Doubted::Nulls }, format!(
+            "{} has one column, so its blank lines may be nulls; --read 'null=[\"\"]' reads them so, and --read 'null=[]' leaves them out",
+            names[file]
+        ));
+    }
     if contents.columns.all().is_empty() && contents.is_whole {
         let empty = "the files are empty, or have no object of JSON with keys";
         let (name, why) = (&table.name, found.doubts.first().map_or(empty, |doubt| &doubt.message));
@@ -120,7 +126,6 @@ fn complete(
     let format = look.conclude(&table, &bound(&table, contents.headers), &mut found);
     found.words.extend((!contents.is_whole).then(|| "types from a sample".to_owned()));
     let (name, colon) = (&table.name, if found.words.is_empty() { "" } else { ": " });
-    let warning = |warning: &String| format!("{name}: {}", without_plan(warning));
     let is_open = |doubt: &Doubt| !matches!(&doubt.about, Doubted::Renamed(name, _) if given.of(name).is_some());
     // A line that is no row explains the doubts about its columns.
     found.doubts.sort_by_key(|doubt| doubt.about != Doubted::Rows);
@@ -134,7 +139,6 @@ fn complete(
         remarks,
         renamed: contents.renamed,
         note: format!("read {name} as {format}{colon}{}", found.words.join(", ")),
-        warnings: found.warnings.iter().map(warning).collect(),
     })
 }
 

@@ -40,8 +40,6 @@ pub struct Sniffed {
     pub options: String,
     /// A line that says what the files are taken for.
     pub note: String,
-    /// What changes no amount, and is still worth a look.
-    pub warnings: Vec<String>,
 }
 
 impl Sniffed {
@@ -72,7 +70,7 @@ pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
     // The tables that are taken for the same, in the order of the first of them.
     let mut told: BTreeMap<(&str, String), Vec<&str>> = BTreeMap::new();
     for table in plan.tables() {
-        let (format, Findings { keys, words, warnings, doubts }) = of_table(root, table.clone())?;
+        let (format, Findings { keys, words, doubts }) = of_table(root, table.clone())?;
         // A plan reads all its columns.
         let is_read = |name: &String| table.columns.iter().any(|column| column.is_called(name));
         let mut doubts = doubts.into_iter();
@@ -89,9 +87,6 @@ pub fn sniff(root: &Path, plan: &Plan) -> Result<Sniffed, Error> {
                 toml::Value::from(table.name.as_str())
             ));
         }
-        sniffed
-            .warnings
-            .extend(warnings.iter().map(|warning| format!("table {}: {warning}", table.name)));
         told.entry((format, words.join(", "))).or_default().push(&table.name);
     }
     Ok(Sniffed { note: note(&told), ..sniffed })

@@ -9,6 +9,7 @@ pub mod tables;
 
 pub use discovered::{Doubt, Doubted, FileRemarks, FileTable};
 pub use document::PlanError;
+pub(crate) use files::may_have_thousands;
 pub use files::{Compression, Conversion, FileOptions, Format, Renamed};
 pub use layout::{Filler, HeaderError, Layout};
 pub use pattern::FilePattern;

@@ -171,7 +171,6 @@ impl<'o> Files<'o> {
     pub(crate) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
         for Pattern { written: pattern, found, .. } in &self.found {
             listener.tell(Event::Note(&found.note));
-            found.warnings.iter().for_each(|warning| listener.tell(Event::Warning(warning)));
             seen.patterns.insert(pattern.clone());
             seen.columns.extend(found.table.columns.iter().map(|(name, _)| name.clone()));
         }

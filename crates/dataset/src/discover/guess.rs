@@ -110,7 +110,11 @@ pub(super) fn types(
         }
         let is_unseen = column.values().next().is_none();
         let is_empty = is_unseen && column.markers.is_empty() && !column.has_empty_texts;
-        chooser.is_in_doubt |= given.of(name) == Some(&Wanted::Decimal(None));
+        // Between semicolons, only all rows show that no number is like `1.250`.
+        let is_point_open = !is_point_said && table.files.delimiter == Some(b';');
+        chooser.is_in_doubt |= given.of(name).is_some_and(|wanted| {
+            *wanted == Wanted::Decimal(None) || is_point_open && wanted.is_number()
+        });
         let digits = (is_open && choice.is_text() && numbers.is_none())
             .then(|| Numbers::of(column.values(), &reader, (None, &spellings)))
             .flatten();

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use cortado_engine::TableSchema;
 use cortado_engine::csv::{ROW_END, Records};
-use cortado_engine::sql::Doubted;
 use cortado_protocol::job::FileSpec;
 
 use super::alone::Alone;
@@ -45,14 +44,6 @@ pub(super) fn read(
     }
     if table.files.dialect() != dialect {
         contents = collect(root, table, look, depth, &mut Quoting::new(dialect))?;
-    }
-    if let Some(file) = contents.with_blank_lines.filter(|_| table.files.null.is_none()) {
-        // Folders give such a row values.
-        let has_keys = contents.headers.iter().any(|file| file.name.contains('='));
-        found.doubt(if has_keys { Doubted::Rows } else { Doubted::Nulls }, format!(
-            "{} has one column, so its blank lines may be nulls; --read 'null=[\"\"]' reads them so, and --read 'null=[]' leaves them out",
-            contents.headers[file].name
-        ));
     }
     let renamed = contents.renamed.iter();
     found.words.extend(renamed.map(|(written, name)| {

@@ -1,4 +1,4 @@
-//! Finds the columns that hold durations. Parquet has them as bare integers; only the schema that Arrow's writers add
+//! Finds the columns that hold durations, or the periods of pandas. Parquet has them as bare integers; only the schema that Arrow's writers add
 //! names their units.
 
 use data_encoding::BASE64;
@@ -32,6 +32,10 @@ pub(super) fn of(file: &FileMetaData) -> Option<Vec<(String, String)>> {
         let ty = field.type_().ok()??;
         if let TypeRef::Duration(duration) = ty {
             durations.push((name.clone(), format!("{:?}s", duration.unit().ok()?).to_lowercase()));
+        }
+        let mut remarks = field.custom_metadata().ok()?.into_iter().flatten().flatten();
+        if remarks.any(|remark| remark.value().is_ok_and(|value| value == Some("pandas.period"))) {
+            durations.push((name.clone(), "periods since 1970".to_owned()));
         }
         // Only the fields of a struct are columns of their own.
         let is_named = is_named && matches!(ty, TypeRef::Struct(_));

@@ -115,7 +115,7 @@ pub(super) fn advice_on_blanks(
     (first.len() >= LEAST_FIELDS && 5 * alike >= 4 * records.len()).then(|| {
         let header = if has_numbers { " --read header=false" } else { "" };
         format!(
-            "{} seems to have blanks between its fields; --read 'delimiter= '{header} reads it so",
+            "{} seems to have blanks between its fields; --read 'delimiter= '{header} reads it so, and --read delimiter=, as CSV",
             sample.name
         )
     })

@@ -2,6 +2,7 @@
 //! so the next question reads the files with it.
 
 use cortado_engine::csv::ROW_END;
+use cortado_engine::sql::Doubted;
 use cortado_engine::{TableSchema, Type};
 
 use super::sample::{FIRST_RECORDS, Findings, Sample, shown};
@@ -22,7 +23,7 @@ pub(super) fn find(
         let delimiter = delimiter::find(table, samples);
         let advice = delimiter::advice_on_blanks(table, samples, delimiter.as_ref().ok().copied());
         let delimiter = delimiter.map_err(|error| advice.clone().map_or(error, Error::BadInput))?;
-        found.warnings.extend(advice);
+        advice.into_iter().for_each(|advice| found.doubt(Doubted::Header, advice));
         if delimiter != table.files.dialect().delimiter {
             found.keys.push(("delimiter", char::from(delimiter).to_string().into()));
         }
@@ -34,9 +35,7 @@ pub(super) fn find(
     if table.files.trim != said.trim {
         found.add("trim", true, "without the blanks around values");
     }
-    if !samples.iter().any(|sample| sample.is_sheet) {
-        quotes::find(table, samples, found);
-    }
+    quotes::find(table, samples, found);
     if !samples.iter().all(|sample| sample.is_sheet) || samples.is_empty() {
         found.words.push(format!(
             "fields end with {}",

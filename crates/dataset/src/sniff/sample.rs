@@ -36,8 +36,6 @@ pub(crate) struct Findings {
     pub(crate) keys: Vec<(&'static str, toml::Value)>,
     /// Their description for the user.
     pub(crate) words: Vec<String>,
-    /// What changes no amount, and is still worth a look.
-    pub(crate) warnings: Vec<String>,
     pub(crate) doubts: Vec<Doubt>,
 }
 

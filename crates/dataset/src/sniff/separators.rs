@@ -59,7 +59,10 @@ pub(super) fn of_plan(
             };
             // The others are rejected, and so change the reading of no row.
             let most = allowed.iter().rev().map(read).max_by_key(Vec::len)?;
-            has_doubts |= is_whole && most.iter().any(|value| table.files.doubts(value));
+            has_doubts |= most.iter().any(|value| {
+                is_whole && table.files.doubts(value)
+                    || table.files.doubts_points() && value.contains(&b'.')
+            });
             Numbers::of(most.into_iter(), reader, (table.files.unit_of(&column.name), &allowed))
         });
         let numbers = Vec::from_iter(numbers);
@@ -87,8 +90,8 @@ pub(super) fn of_plan(
     Ok(())
 }
 
-/// Makes a spelling that of a table. Nodes reject `1.000` as a whole number unless the plan says what the point is,
-/// so it says that if a value `has_doubts`.
+/// Makes a spelling that of a table. Nodes reject `1.000` as a whole number, and `1.250` between semicolons, unless the
+/// plan says what the point is. So it says that if a value `has_doubts`.
 pub(crate) fn adopt(
     table: &mut TableSchema,
     (decimal, thousands): Spelling,

@@ -29,7 +29,7 @@ fn options(options: &str, files: &[&str]) -> String {
 fn delimiters_are_found() {
     for (text, expected) in [
         ("k,v\na,1.5\n", ""),
-        ("k;v\na;1.5\n", "delimiter = \";\""),
+        ("k;v\na;1.5\n", "delimiter = \";\" decimal = \".\""),
         ("k\tv\na\t1,5\n", "delimiter = \"\\t\" decimal = \",\""),
         ("k|v\na|1\n", "delimiter = \"|\""),
         ("x;k;v\n\"a,b\";c;1\n", "delimiter = \";\""),
@@ -58,8 +58,8 @@ fn spellings_of_numbers_are_found() {
         ("k,v\na,\"1,5\"\n", "decimal = \",\""),
         ("k,v\na,1.500\n", ""),
         ("k,v\na,1e3\na,none\n", ""),
-        ("k;v\na;1.500\na;2.5\n", "delimiter = \";\""),
-        ("k;v\na;0.500\n", "delimiter = \";\""),
+        ("k;v\na;1.500\na;2.5\n", "delimiter = \";\" decimal = \".\""),
+        ("k;v\na;0.500\n", "delimiter = \";\" decimal = \".\""),
         ("k;v\na;12\n", "delimiter = \";\""),
     ] {
         assert_eq!(options("", &[text]), expected, "{text}");

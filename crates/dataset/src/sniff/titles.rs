@@ -87,7 +87,10 @@ impl Start {
         let (trim, lines, (at, is_sure)) = if columns.is_empty() {
             let widths =
                 readings.filter_map(|(trim, lines)| Some((usual_width(&lines)?, trim, lines)));
-            let ((_, width), trim, lines) = widths.max_by_key(|(width, ..)| *width)?;
+            let Some(((_, width), trim, lines)) = widths.max_by_key(|(width, ..)| *width) else {
+                let rival = last_word(&by_lines(said.dialect(), sample))?;
+                return Some(Self { lines: 0, rival: Some((rival, true)), needs_trim: false });
+            };
             let header = by_looks(&lines, width, sample.whole);
             (trim, lines, header)
         } else {
@@ -198,6 +201,14 @@ fn words_below(lines: &[Record<'_>], header: usize) -> Option<usize> {
             && lines[*at] != lines[header]
             && lines[*at].iter().zip(&lines[at + 1]).any(is_name)
     })
+}
+
+/// In a file of one column: the last of several lines of words above numbers or dates.
+fn last_word(lines: &[Record<'_>]) -> Option<usize> {
+    let mut filled = lines.iter().enumerate().filter_map(|(at, line)| Some((at, line.first()?)));
+    let words = filled.by_ref().take_while(|(_, field)| !is_bare(field));
+    let (at, _) = words.filter(|(_, word)| !is_gap(word)).skip(1).last()?;
+    (at <= MOST_LINES && filled.next().is_some_and(|(_, field)| is_bare(field))).then_some(at)
 }
 
 /// The first line that is no title in a table of this width, if it can be a header. Otherwise the titles may be rows.

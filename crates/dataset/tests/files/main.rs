@@ -92,7 +92,7 @@ impl Case {
         Ok(Outcome {
             rows: rows.trim_end_matches('\n').replace('\n', "|"),
             table: Receipt::parse(&files[1].bytes)?.tables.remove(0),
-            told: [vec![sniffed.note], sniffed.warnings].concat().join("\n"),
+            told: sniffed.note,
         })
     }
 

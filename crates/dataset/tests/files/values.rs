@@ -83,3 +83,14 @@ fn a_time_can_be_a_local_one() {
     Case { query: "columns = { t = \"t at time zone 'Mars'\" }", ..times }
         .fails("'Mars' is no time zone");
 }
+
+#[test]
+fn beyond_the_sample_a_point_between_semicolons_needs_its_meaning() {
+    let text = |first: &str| format!("k;v\na;{first}\n{}b;1.250\n", "a;0\n".repeat(20_000));
+    let summed =
+        |case: Case| Case { query: "group_by = ['k']\naggregates = { v = 'sum(v)' }", ..case };
+    summed(Case::file(text("2"))).gives("a,2.00", 1, "the point may stand between thousands");
+    summed(Case::file(text("2.5"))).gives("a,2.50|b,1.25", 0, "'.' before decimals");
+    let said = Case::file(text("2")).saying("decimal_separator = ','\nthousands_separator = '.'");
+    summed(said).gives("a,2.00|b,1250.00", 0, "");
+}

@@ -11,7 +11,7 @@ pub enum ValueProblem {
     TooPrecise,
     OutOfRange,
     NotFinite,
-    /// `1.000` as a whole number.
+    /// `1.000` as a whole number, or `1.250` between semicolons.
     InDoubt,
     NoPercent,
     /// A guessed type would change it.

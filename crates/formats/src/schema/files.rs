@@ -142,6 +142,12 @@ impl Conversion {
 /// The names of columns that only their case tells from others, by their spellings in headers.
 pub type Renamed = BTreeMap<String, String>;
 
+/// Whether a number is like `1.250`.
+pub(crate) fn may_have_thousands(number: &[u8]) -> bool {
+    let number = number.strip_prefix(b"-").unwrap_or(number);
+    matches!(number, [b'1'..=b'9', rest @ .., b'.', _, _, _] if rest.len() <= 2)
+}
+
 /// What a table says about its files. `None`: nothing is said, and the default holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileOptions {
@@ -241,11 +247,22 @@ impl FileOptions {
         self.rules >= Rules::V4 || !self.conversion.is_first()
     }
 
-    /// Whether a blank line is a null in a file of one column. For SQL it is, if the empty text is said to be null.
+    /// Whether a blank line is a row in a file of one column that allows null. It is a null if the empty text is said to be
+    /// one. If nothing is said, the row of a plan is rejected; SQL has looked at all lines before.
     #[must_use]
-    pub fn has_null_lines(&self) -> bool {
-        let is_said = self.null.iter().flatten().any(String::is_empty);
-        is_said && self.is_discovered() && !self.is_converted() && self.rules >= Rules::V4
+    pub fn keeps_blank_lines(&self) -> bool {
+        let is_null = |words: &Vec<String>| words.iter().any(String::is_empty);
+        self.is_newest_csv() && self.null.as_ref().map_or(!self.is_discovered(), is_null)
+    }
+
+    /// Whether `""` is the empty text, and no null. It is for SQL, as in PostgreSQL, unless the words for null are said.
+    #[must_use]
+    pub fn has_empty_texts(&self) -> bool {
+        self.is_newest_csv() && self.is_discovered() && self.null.is_none()
+    }
+
+    fn is_newest_csv(&self) -> bool {
+        self.rules >= Rules::V4 && !self.is_converted()
     }
 
     /// Whether anything is said that has a meaning only in files of CSV.
@@ -291,11 +308,19 @@ impl FileOptions {
     /// Whether a whole number is one like `1.000`, and nothing says what its point means.
     #[must_use]
     pub fn doubts(&self, number: &[u8]) -> bool {
-        let Some(whole) = number.strip_suffix(b".000") else { return false };
-        let is_said = self.decimal_separator.is_some() || self.thousands_separator.is_some();
-        let whole = whole.strip_prefix(b"-").unwrap_or(whole);
-        let is_group = matches!(whole, [b'1'..=b'9', rest @ ..] if rest.len() <= 2);
-        is_group && !is_said && self.checks_csv()
+        number.ends_with(b".000") && may_have_thousands(number) && self.is_point_open()
+    }
+
+    /// Whether any number like `1.250` is in doubt: semicolons are the delimiter where the point stands between thousands.
+    /// SQL judges all such numbers before.
+    #[must_use]
+    pub fn doubts_points(&self) -> bool {
+        let is_plan = self.is_newest_csv() && !self.is_discovered();
+        is_plan && self.delimiter == Some(b';') && self.is_point_open()
+    }
+
+    fn is_point_open(&self) -> bool {
+        self.decimal_separator.is_none() && self.thousands_separator.is_none() && self.checks_csv()
     }
 
     /// A key that is said, and that nodes with older rules do not know.

@@ -110,8 +110,6 @@ pub(super) struct Files {
     pub(super) plan: String,
     /// The detected options, in a line.
     pub(super) note: String,
-    /// What may be meant otherwise than it is read.
-    pub(super) warnings: Vec<String>,
     /// The files of each table.
     pub(super) tables: Vec<TableFiles>,
 }
@@ -328,7 +326,7 @@ fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
     let parsed = parse(&plan)?;
     parsed.check_rules().map_err(Told::Failed)?;
     let (name, tables) = (parsed.name().to_owned(), scan(folder, &parsed).map_err(wrong)?);
-    Ok(Files { name, plan, note: sniffed.note, warnings: sniffed.warnings, tables })
+    Ok(Files { name, plan, note: sniffed.note, tables })
 }
 
 fn tell_batches(folder: &Path, spec: &JobSpec, rules: Rules, tables: &[u16]) -> io::Result<Told> {

@@ -46,7 +46,7 @@ pub(crate) struct Submitted {
     job: String,
     /// What the files were taken for where the plan does not say it.
     note: String,
-    /// What may be meant otherwise than it is read, such as a last row that looks like a total.
+    /// Empty: what may be meant otherwise than it is read is an error.
     warnings: Vec<String>,
 }
 
@@ -146,5 +146,5 @@ async fn begin(
     if is_new {
         tokio::spawn(Sending::new(inside, job, dataset.path.clone(), &datasets.reads).run(dataset));
     }
-    Ok(Submitted { job: job.to_string(), note: files.note, warnings: files.warnings })
+    Ok(Submitted { job: job.to_string(), note: files.note, warnings: Vec::new() })
 }

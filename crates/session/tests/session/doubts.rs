@@ -279,3 +279,53 @@ fn the_named_encoding_counts_and_a_second_one_is_named() {
     bench.fails("FROM 'b.csv'", &["line 3", "two encodings"]);
     bench.reading("encoding", "gbk").expect("SELECT unit FROM 'a.csv'", "元", None);
 }
+
+#[test]
+fn quotes_make_an_empty_text_unless_their_writer_quotes_everything() {
+    let counts = "SELECT count(*), count(k), count(v) FROM 'a.csv'";
+    one("k,v\n\"\",1\n,2\n\"a,b\",\"\"\nc,3\n").expect(counts, "4,3,3", None);
+    one("k,v\n\"\",1\n,2\n\"a,b\",\"\"\n\"c\",3\n").expect(counts, "4,2,3", None);
+    one("k,v\n\"\",1\nc,3\n").reading("null", vec![""]).expect(counts, "2,1,2", None);
+    one("k\na\n\"\"\n").expect("SELECT count(*), count(k) FROM 'a.csv'", "2,1", None);
+}
+
+#[test]
+fn a_title_above_one_column_is_not_taken_for_its_header() {
+    let bench = one("Fees of March\nv\n5\n7\n");
+    bench.fails("SELECT count(*) FROM 'a.csv'", &["a.csv, line 2", "--read skip=1"]);
+    bench.reading("skip", 1).expect("SELECT count(*), sum(v) FROM 'a.csv'", "2,12", None);
+    for list in ["v\nn/a\n5\n7\n", "v\nAda\nBob\nEve\n"] {
+        one(list).expect("SELECT count(*) FROM 'a.csv'", "3", None);
+    }
+}
+
+#[test]
+fn the_first_line_of_a_log_is_not_taken_for_a_header() {
+    let bench = one(&"host - - GET /a 200 900\n".repeat(3));
+    bench.fails("SELECT count(*) FROM 'a.csv'", &["--read 'delimiter= ' --read header=false"]);
+}
+
+#[test]
+fn periods_of_pandas_are_not_taken_for_numbers() {
+    let file =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../dataset/tests/data/parquet/periods.parquet");
+    let bench = Bench::with(&[]);
+    bench.fails(&format!("SELECT month FROM '{file}'"), &["'month=bigint'", "periods since 1970"]);
+    bench.expect(&format!("SELECT sum(n) FROM '{file}'"), "1", None);
+}
+
+#[test]
+fn a_guessed_type_changes_no_value_that_a_table_gets() {
+    let bench = one("k,v,at\n7,7.10,2025-01-31T23:30:00-05:00\n8,7.1,2025-01-31T23:30:00-05:00\n");
+    let insert = |column: &str, ty: &str, condition: &str| {
+        format!(
+            "CREATE TABLE t (x {ty}); INSERT INTO t SELECT {column} FROM 'a.csv' WHERE {condition};
+             SELECT DISTINCT x FROM t"
+        )
+    };
+    bench.expect(&insert("v", "text", "k > 0"), "7.1 7.10", None);
+    bench.expect(&insert("k", "text", "k > 7"), "8", None);
+    bench.expect(&insert("at", "date", "k > 0"), "2025-01-31", None);
+    bench.fails(&insert("v", "text", "v > 1"), &["other characters", "--types 'v=text'"]);
+    bench.fails(&insert("at", "date", "at > '2025-01-01'"), &["without their offsets"]);
+}

@@ -83,3 +83,8 @@ for unit, count in [("ms", 1500), ("us", 1500000)]:
     took = pa.array([count], pa.duration(unit))
     calls = pa.table({"n": [1], "took": took, "s": pa.StructArray.from_arrays([took], ["took"])})
     pq.write_table(calls, f"took-{unit}.parquet")
+
+# March 2025, as pandas stores a month.
+extension = {"ARROW:extension:name": "pandas.period", "ARROW:extension:metadata": '{"freq": "M"}'}
+months = pa.schema([pa.field("month", pa.int64(), metadata=extension), pa.field("n", pa.int64())])
+pq.write_table(pa.table([[662], [1]], schema=months), "periods.parquet")
