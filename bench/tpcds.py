@@ -39,8 +39,7 @@ def compare(cluster: Cluster, peer: duckdb.DuckDBPyConnection, queries: dict[int
         began = time.perf_counter()
         expected = peer.execute(query).fetchall()
         between = time.perf_counter()
-        # The texts are DuckDB's, which keeps the fraction of integers' quotients, and sorts nulls last.
-        command = cluster.command("sql", f"\n{query}", "--dialect", "cortado")
+        command = cluster.command("sql", f"SET integer_division = 'truncate';\n{query}")
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         ours, theirs = time.perf_counter() - between, between - began
         wrong = f"failed: {' '.join(done.stderr.split())}" if done.returncode else difference(done.stdout, expected)
@@ -65,6 +64,8 @@ def main() -> None:
     files = sorted(data.glob("*.parquet"))
     for file in files:
         peer.read_parquet(str(file)).create_view(file.stem)
+    # As in PostgreSQL.
+    peer.execute("SET integer_division = true; SET default_null_order = 'nulls_last_on_asc_first_on_desc'")
     # DuckDB divides in floats, where 23 / 40 lies just below 0.575.
     peer.execute("CREATE MACRO round(x, digits := 0) AS system.main.round(x::DECIMAL(38, 12), digits)")
     cluster = Cluster(arguments.bin.resolve() / "cortado", work / "cluster-tpcds", NODES, ("--reviver", "none"))
