@@ -57,20 +57,11 @@ pub fn decode<'a>(
     let (mut side, files, dialect) = (literals.to_vec(), &table.files, table.files.dialect());
     // This pass also brings the batch into the processor's caches, at the speed of memory.
     let valid_utf8 = simdutf8::basic::from_utf8(payload).is_ok();
-    let is_nullable = |(_, column): &(usize, usize)| table.columns[*column].ty.nullable;
-    let keeps_blank =
-        layout.fields == 1 && files.keeps_blank_lines() && layout.wanted.iter().all(is_nullable);
     let RowSpans { starts, problems, spans, .. } =
-        RowSpans::find(layout, (dialect, keeps_blank), payload, &mut side);
+        RowSpans::find(layout, (dialect, files.has_null_lines()), payload, &mut side);
     let no_data = NoData::of(table, layout, payload);
     let mut bad =
         no_data.as_ref().map_or_else(Vec::new, |no_data| no_data.among(&starts, &spans, &side));
-    if keeps_blank && files.null.is_none() {
-        let is_blank =
-            |start: &u32| matches!(payload[*start as usize..], [b'\n', ..] | [b'\r', b'\n', ..]);
-        let blank = (0..).zip(&starts).filter(|(_, start)| is_blank(start));
-        bad.extend(blank.map(|(row, _)| (row, Problem::Blank)));
-    }
     let mut columns: Vec<_> = table.columns.iter().map(|c| Column::new(c.ty)).collect();
     let wanted = layout.wanted.iter().zip(spans).map(|((_, index), spans)| (*index, Ok(spans)));
     for (index, spans) in

@@ -1,7 +1,7 @@
 //! Finds how the files of a table of CSV are cut into fields, one question after the other. Each answer goes into the table,
 //! so the next question reads the files with it.
 
-use cortado_engine::csv::ROW_END;
+use cortado_engine::csv::{Dialect, ROW_END};
 use cortado_engine::sql::Doubted;
 use cortado_engine::{TableSchema, Type};
 
@@ -35,7 +35,9 @@ pub(super) fn find(
     if table.files.trim != said.trim {
         found.add("trim", true, "without the blanks around values");
     }
-    quotes::find(table, samples, found);
+    if !samples.iter().any(|sample| sample.is_sheet) {
+        quotes::find(table, samples, found);
+    }
     if !samples.iter().all(|sample| sample.is_sheet) || samples.is_empty() {
         found.words.push(format!(
             "fields end with {}",
@@ -57,9 +59,11 @@ pub(super) fn find(
 /// or with a quote, so other columns decide it if there are any.
 fn has_blanks(schema: &TableSchema, samples: &[Sample]) -> bool {
     let mut values = 0;
-    // Without a plan nothing tells which columns are texts, but a value with a delimiter has begun with a quote.
+    // Without a plan nothing tells which columns are texts, but a value with a delimiter or a quote has begun with a quote.
+    let Dialect { delimiter, quote, .. } = schema.files.dialect();
     let is_quoted = |value: &[u8]| {
-        schema.columns.is_empty() && value.contains(&schema.files.dialect().delimiter)
+        schema.columns.is_empty()
+            && value.iter().any(|byte| *byte == delimiter || Some(*byte) == quote)
     };
     for sample in samples {
         let Some((layout, records)) = sample.records(schema) else { continue };

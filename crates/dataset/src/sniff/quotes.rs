@@ -11,11 +11,8 @@ const BACKSLASH: u8 = b'\\';
 const JOINED: &str = "the only quoted fields span lines that would be rows by themselves; if nothing quotes, say --read \
                       quote=, and if they are fields, --read 'quote=\"'";
 
-/// Decides by the starts of the files. The text of a sheet has quotes around each cell.
+/// Decides by the starts of the files.
 pub(super) fn find(table: &mut TableSchema, samples: &[Sample], found: &mut Findings) {
-    if samples.iter().any(|sample| sample.is_sheet) {
-        return around_null(table, found);
-    }
     let bodies =
         Vec::from_iter(samples.iter().filter_map(|sample| Some((sample, sample.body(table)?))));
     let mut quoting = Quoting::new(table.files.dialect());
@@ -36,8 +33,6 @@ pub(crate) struct Quoting {
     /// Whether a backslash stands before a character that needs none.
     has_plain_backslash: bool,
     has_quoted_header: bool,
-    /// Whether a file has one column. A null needs quotes there, or its line would be blank.
-    is_list: bool,
 }
 
 impl Quoting {
@@ -53,7 +48,6 @@ impl Quoting {
         if memchr::memchr2(quote, BACKSLASH, text).is_none() {
             return;
         }
-        self.is_list |= fields == 1;
         self.has_plain_backslash |= !only_escapes(text, [quote, dialect.delimiter]);
         self.usual.add(&dialect, (text, is_whole), fields);
         self.escaped.add(&Dialect { escape: Some(BACKSLASH), ..dialect }, (text, is_whole), fields);
@@ -72,9 +66,6 @@ impl Quoting {
         // Files with commas and semicolons mostly quote, so a single wrong quote there is more likely a damaged one.
         let has_signs =
             !b",;".contains(&dialect.delimiter) || usual.bare > 0 || usual.malformed > 1;
-        if usual.needless > 0 || self.is_list {
-            around_null(table, found);
-        }
         if is_free && is_better(self.escaped) && !self.has_plain_backslash {
             table.files.escape = Some(BACKSLASH);
             found.add("escape", "\\", "a backslash escapes");
@@ -85,11 +76,6 @@ impl Quoting {
             found.doubt(Doubted::Rows, JOINED);
         }
     }
-}
-
-/// Says that `""` is null, and not the empty text.
-fn around_null(table: &TableSchema, found: &mut Findings) {
-    found.keys.extend(table.files.has_empty_texts().then(|| ("null", vec![""].into())));
 }
 
 /// Whether each backslash stands before a character that needs one. In `C:\temp` it is text, and would be lost.

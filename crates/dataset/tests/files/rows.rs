@@ -71,15 +71,3 @@ fn objects_have_paths_and_may_have_comments_on_top() {
         "without the comments on top",
     );
 }
-
-#[test]
-fn a_blank_line_in_one_column_is_a_null_only_if_the_plan_says_so() {
-    let list = |column| Case {
-        query: "aggregates = { n = 'count(*)' }",
-        ..Case::file("v\n5\n\n7\n\"\"\n").with(column)
-    };
-    list("v = 'int?'").gives("3", 1, "a blank line may be a null");
-    list("v = 'int?'").saying("null = ['']").gives("4", 0, "");
-    list("v = 'int?'").saying("null = []").gives("3", 0, "");
-    list("v = 'int'").gives("2", 1, "v: empty");
-}

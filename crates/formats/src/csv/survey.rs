@@ -16,8 +16,6 @@ pub struct Survey {
     pub quoted: u64,
     /// Fields with a quote in them and none around them. A program that quotes writes no such field.
     pub bare: u64,
-    /// Fields with quotes that nothing in them asks for. Their writer also quotes null.
-    pub needless: u64,
 }
 
 impl Survey {
@@ -32,10 +30,6 @@ impl Survey {
                 is_quoted |= field.quoted;
                 let has = |quote: u8| text[field.start..field.end].contains(&quote);
                 self.bare += u64::from(!field.quoted && dialect.quote.is_some_and(has));
-                let content = field.plain().map_or(&[][..], |(start, end)| &text[start..end]);
-                let is_special = |byte: &u8| [dialect.delimiter, b'\r', b'\n'].contains(byte);
-                let is_plain = !content.is_empty() && !content.iter().any(is_special);
-                self.needless += u64::from(field.quoted && is_plain);
                 is_blank &= field.is_blank(start);
             });
             let end = match scan {

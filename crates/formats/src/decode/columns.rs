@@ -61,14 +61,7 @@ impl ColumnReader<'_> {
                 if let Some(values) = self.fixed(&spans, texts) {
                     return Column { values: Values::Numbers(values), states: Vec::new() };
                 }
-                let has_empty = self.column.ty.ty == Type::Text && self.files.has_empty_texts();
-                let quotes = self.dialect.quote.filter(|_| has_empty).map(|quote| [quote; 2]);
-                let is_quoted = |at: usize| {
-                    let around = texts.payload.get(at.wrapping_sub(1)..=at);
-                    quotes.is_some_and(|quotes| around == Some(&quotes))
-                };
-                let is_null = |(start, end): Span| start == end && !is_quoted(start as usize);
-                self.values(spans, texts, valid_utf8, is_null, on_problem)
+                self.values(spans, texts, valid_utf8, |span: Span| span.0 == span.1, on_problem)
             }
             words => {
                 let words = words.as_deref().unwrap_or_default();

@@ -33,8 +33,6 @@ pub enum Problem {
     NoValues,
     /// Why the expression can't be computed with which a job of SQL fails. In a load, it may be that for a column.
     Fault { code: SqlState, column: Option<usize> },
-    /// A blank line in a file of one column, which may be a null or no row.
-    Blank,
 }
 
 impl Problem {
@@ -68,9 +66,6 @@ impl Problem {
                 r#"text follows a closing quote (if nothing quotes fields, say quote = ""; if \" is a quote, say escape = '\')"#.to_owned()
             }
             Self::Fault { code, .. } => code.with("a value can't be computed").into(),
-            Self::Blank => {
-                r#"a blank line may be a null (say null = [""] if it is, and else null = [])"#.to_owned()
-            }
             Self::Header => "the header again".to_owned(),
             Self::NoValues => "delimiters only".to_owned(),
             Self::Unclosed => "a quote is never closed".to_owned(),

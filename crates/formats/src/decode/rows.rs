@@ -48,10 +48,11 @@ impl<'p> RowSpans<'p> {
     /// Finds the rows. The contents of fields with escapes go to `side`.
     pub(super) fn find(
         layout: &'p Layout,
-        (dialect, keeps_blank): (Dialect, bool),
+        (dialect, has_null_lines): (Dialect, bool),
         payload: &[u8],
         side: &mut Vec<u8>,
     ) -> Self {
+        let keeps_blank = has_null_lines && layout.fields == 1;
         let mut rows = Self { keeps_blank, ..Self::new(layout, dialect, payload.len()) };
         if is_too_long(payload, &dialect) {
             rows.reject(0, Problem::TooLong);

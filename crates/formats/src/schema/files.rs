@@ -247,22 +247,11 @@ impl FileOptions {
         self.rules >= Rules::V4 || !self.conversion.is_first()
     }
 
-    /// Whether a blank line is a row in a file of one column that allows null. It is a null if the empty text is said to be
-    /// one. If nothing is said, the row of a plan is rejected; SQL has looked at all lines before.
+    /// Whether a blank line is a null in a file of one column. For SQL it is, if the empty text is said to be null.
     #[must_use]
-    pub fn keeps_blank_lines(&self) -> bool {
-        let is_null = |words: &Vec<String>| words.iter().any(String::is_empty);
-        self.is_newest_csv() && self.null.as_ref().map_or(!self.is_discovered(), is_null)
-    }
-
-    /// Whether `""` is the empty text, and no null. It is for SQL, as in PostgreSQL, unless the words for null are said.
-    #[must_use]
-    pub fn has_empty_texts(&self) -> bool {
-        self.is_newest_csv() && self.is_discovered() && self.null.is_none()
-    }
-
-    fn is_newest_csv(&self) -> bool {
-        self.rules >= Rules::V4 && !self.is_converted()
+    pub fn has_null_lines(&self) -> bool {
+        let is_said = self.null.iter().flatten().any(String::is_empty);
+        is_said && self.is_discovered() && !self.is_converted() && self.rules >= Rules::V4
     }
 
     /// Whether anything is said that has a meaning only in files of CSV.
@@ -315,7 +304,7 @@ impl FileOptions {
     /// SQL judges all such numbers before.
     #[must_use]
     pub fn doubts_points(&self) -> bool {
-        let is_plan = self.is_newest_csv() && !self.is_discovered();
+        let is_plan = self.rules >= Rules::V4 && !self.is_discovered();
         is_plan && self.delimiter == Some(b';') && self.is_point_open()
     }
 

@@ -150,7 +150,7 @@ pub(super) fn durations(column: &Column, is_given: bool) -> Option<Untyped> {
     let why = match Vec::from_iter(&column.units_of_time)[..] {
         [unit] if !is_given => {
             format!(
-                "has durations; --types '{}=bigint' reads them as numbers of {unit}",
+                "has durations or periods; --types '{}=bigint' reads them as numbers of {unit}",
                 column.name
             )
         }
