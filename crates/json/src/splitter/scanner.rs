@@ -97,7 +97,10 @@ impl Scanner {
                 return Some(Scanned::Array);
             }
             (RestOfWord, b' ' | b'\t' | b'\r' | b'\n') => CommaOrEnd,
-            (next, b' ' | b'\t' | b'\r' | b'\n') => next,
+            (next, b' ' | b'\t' | b'\r' | b'\n') => {
+                self.at += text[self.at + 1..].iter().take_while(|byte| **byte == b' ').count();
+                next
+            }
             (Key | KeyOrEnd, b'"') => Next::RestOfKey,
             (Value | ValueOrEnd, b'"') => Next::RestOfString,
             (Colon, b':') => Value,
