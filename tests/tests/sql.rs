@@ -250,6 +250,13 @@ fn a_killed_load_shows_no_rows_until_it_is_resumed() {
         .run()
         .exits(0, &["resumed"]);
     assert_eq!(total().ok().stdout, "n\n400020000\n");
+
+    run("CREATE TABLE short (k varchar(4))").ok();
+    let (running, job) = held(&cluster, &data, "INSERT INTO short SELECT n FROM 'numbers.csv'");
+    running.kill();
+    let resume = ["resume", &job, "--data", &path_text(data.path())];
+    cluster.cortado(&resume).run().exits(2, &["too long for the column 'k'"]);
+    assert_eq!(run("SELECT count(*) AS n FROM short").ok().stdout, "n\n0\n");
 }
 
 #[test]

@@ -215,10 +215,15 @@ fn a_join_at_the_reading_has_new_customers_and_is_a_look_up(cluster: Cluster) {
     refused.exits(2, &["CREATE VIEW cost", "tables = 'frozen'"]);
     meter.csv(&format!("CREATE MATERIALIZED VIEW cost WITH (tables = 'frozen') {joined}"));
     assert!(meter.csv("SHOW CREATE MATERIALIZED VIEW cost")[0].contains("tables = 'frozen'"));
+    meter.csv(
+        "CREATE TABLE seats (who text, k integer); INSERT INTO seats VALUES ('zeta', 3);
+         CREATE MATERIALIZED VIEW used WITH (tables = 'frozen') AS SELECT sum(k) AS k FROM usage JOIN seats USING (who)",
+    );
 
     // A scan would meet the row that fails.
     meter.post(&[event("a", 1, "acme", 0), event("c", 1, "zeta", 4)]);
     meter.csv("INSERT INTO rates VALUES ('acme', 1), ('zeta', 2)");
     let bill = "SELECT share * rate FROM rates JOIN shares USING (who) WHERE who = 'zeta'";
     assert_eq!(meter.csv(bill), ["50"]);
+    assert_eq!(meter.csv("SELECT k FROM used"), ["3"]);
 }

@@ -179,7 +179,11 @@ impl View {
                 Op::Call(
                     Function::Cast { .. } | Function::Narrow { .. } | Function::Relabel,
                     ref operands,
-                ) => adds[operands[0]] && (ty.is_numeric() || ty == Type::Float),
+                ) => {
+                    let is_whole =
+                        ty == Type::Int && program.nodes[operands[0]].ty.ty.scale() == Some(0);
+                    adds[operands[0]] && (ty.is_numeric() || ty == Type::Float || is_whole)
+                }
                 Op::Coalesce(operand, other) => {
                     adds[operand] && program.literal(other).is_some_and(is_zero)
                 }

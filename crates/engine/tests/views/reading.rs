@@ -115,6 +115,8 @@ fn only_sums_and_their_multiples_add_up() {
                   median(tokens) AS i, count(*) + 1 AS j, max(tokens) AS k, tokens";
     let bench = Bench::new(&format!("SELECT {sums}, {others} FROM usage GROUP BY ALL"), &[",,,1"]);
     assert_eq!(bench.view.sum_columns(), [0, 1, 2, 3]);
+    let whole = "SELECT sum(tokens)::bigint AS a, sum(price)::bigint AS b FROM usage";
+    assert_eq!(Bench::new(whole, &[",,,1"]).view.sum_columns(), [0]);
 }
 
 struct TwoEvents;

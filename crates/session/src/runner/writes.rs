@@ -184,7 +184,12 @@ pub(crate) fn is_refused(cx: StatementContext<'_>, misfit: Misfit) -> bool {
     }
 }
 
-fn check_values(cx: StatementContext<'_>, table: &Table, written: &Written) -> Result<(), Error> {
+/// Fails if a statement has met a misfit that is refused.
+pub(crate) fn check_values(
+    cx: StatementContext<'_>,
+    table: &Table,
+    written: &Written,
+) -> Result<(), Error> {
     let mut refused = written.misfits.iter().filter(|(_, misfit)| is_refused(cx, *misfit));
     let Some((column, misfit)) =
         refused.find_map(|(at, misfit)| Some((table.columns.get(*at)?, *misfit)))

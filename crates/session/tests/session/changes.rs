@@ -55,3 +55,11 @@ fn a_statement_says_whether_it_waits_for_locks() {
         assert_eq!(Script::parse(sql).unwrap().statements()[0].locks_rows(), locks, "{sql}");
     }
 }
+
+#[tokio::test]
+async fn the_value_of_a_parameter_does_not_make_a_sum_an_integer() {
+    let mut session = Session::in_process(Options::default());
+    session.bind(vec![Parameter::Number("1".to_owned())]);
+    let half = "SELECT sum(n * $1) / 2 = 3.5 AS exact FROM (VALUES (3), (4)) AS t (n)";
+    assert_eq!(csv(&mut session, half).await, "exact\ntrue\n");
+}

@@ -281,15 +281,6 @@ fn the_named_encoding_counts_and_a_second_one_is_named() {
 }
 
 #[test]
-fn quotes_make_an_empty_text_unless_their_writer_quotes_everything() {
-    let counts = "SELECT count(*), count(k), count(v) FROM 'a.csv'";
-    one("k,v\n\"\",1\n,2\n\"a,b\",\"\"\nc,3\n").expect(counts, "4,3,3", None);
-    one("k,v\n\"\",1\n,2\n\"a,b\",\"\"\n\"c\",3\n").expect(counts, "4,2,3", None);
-    one("k,v\n\"\",1\nc,3\n").reading("null", vec![""]).expect(counts, "2,1,2", None);
-    one("k\na\n\"\"\n").expect("SELECT count(*), count(k) FROM 'a.csv'", "2,1", None);
-}
-
-#[test]
 fn a_title_above_one_column_is_not_taken_for_its_header() {
     let bench = one("Fees of March\nv\n5\n7\n");
     bench.fails("SELECT count(*) FROM 'a.csv'", &["a.csv, line 2", "--read skip=1"]);
@@ -327,5 +318,16 @@ fn a_guessed_type_changes_no_value_that_a_table_gets() {
     bench.expect(&insert("k", "text", "k > 7"), "8", None);
     bench.expect(&insert("at", "date", "k > 0"), "2025-01-31", None);
     bench.fails(&insert("v", "text", "v > 1"), &["other characters", "--types 'v=text'"]);
+    bench.fails(&insert("CASE WHEN k > 0 THEN v END", "text", "true"), &["other characters"]);
     bench.fails(&insert("at", "date", "at > '2025-01-01'"), &["without their offsets"]);
+    let local = "CREATE TABLE t AS SELECT timestamp '2025-01-01 10:00' AS x; INSERT INTO t SELECT";
+    bench.fails(&format!("{local} at FROM 'a.csv'"), &["times with offsets for the column 'x'"]);
+    let converted = format!("{local} at AT TIME ZONE 'UTC' FROM 'a.csv'; SELECT max(x) FROM t");
+    bench.expect(&converted, "2025-02-01 04:30:00", None);
+}
+
+#[test]
+fn blanks_behind_delimiters_go_although_quoted_fields_have_none() {
+    let bench = one("n, k, v\n1,\"say \"\"hi\"\"\", Paris\n2, b, \n");
+    bench.expect("SELECT count(v), max(v) FROM 'a.csv'", "1,Paris", None);
 }

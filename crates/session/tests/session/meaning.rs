@@ -54,6 +54,9 @@ fn the_sum_of_narrow_integers_is_an_integer() {
             "(WITH RECURSIVE r (n) AS (SELECT 3 UNION SELECT n + 1 FROM r WHERE n < 4) FROM r) AS own",
             "3",
         ),
+        ("n", "t JOIN copied USING (n)", "3"),
+        ("n", "t FULL JOIN copied USING (n)", "3"),
+        ("b", "(SELECT n AS b FROM t) AS own JOIN t USING (b)", "3.500000"),
         ("n", "'a.csv'", "3.500000"),
     ] {
         let query = format!("SELECT sum({value}) / 2 FROM {from}");

@@ -425,7 +425,9 @@ impl Binder<'_> {
             for entry in &mut source.scope.0 {
                 entry.is_merged |= pair.contains(&entry.id);
             }
+            let is_narrow = pair.iter().all(|column| self.narrow.contains(column));
             if let Some(side) = side {
+                self.set_width(pair[side], is_narrow);
                 merged.push(Entry::new(name, pair[side]));
                 continue;
             }
@@ -433,6 +435,7 @@ impl Binder<'_> {
             let ty = self.common_type(&[l, r])?;
             let either = Op::Coalesce(self.converted(l, ty)?, self.converted(r, ty)?);
             let id = self.plan.scalars.declare(name, ty);
+            self.set_width(id, is_narrow);
             computed.push((id, self.plan.scalars.program.apply(either, ty)));
             merged.push(Entry::new(name, id));
         }

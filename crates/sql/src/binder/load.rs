@@ -59,6 +59,9 @@ impl Binder<'_> {
         }
         if self.is_corrected() {
             self.check_codes(&rows, &given)?;
+            if self.has(Choice::StrictCasts) {
+                self.check_offsets(&rows, &given)?;
+            }
             let rounded = self.rounded_columns(&rows, &given);
             self.plan.scalars.program.remarks.warnings.extend(rounded);
             let targets = rows.columns.iter().zip(&given).map(|(from, to)| (from.id, to.ty));

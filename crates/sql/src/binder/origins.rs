@@ -78,6 +78,26 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// Refuses to put a file's instants into a column of local times whose type nobody has declared.
+    pub(super) fn check_offsets(&self, rows: &Rows, targets: &[&StoredColumn]) -> Binding<()> {
+        let is_guessed = |to: &StoredColumn| {
+            (to.ty, to.declared) == (Type::LocalTimestamp, Some(Declared::Nothing))
+        };
+        for (from, to) in rows.columns.iter().zip(targets).filter(|(_, to)| is_guessed(to)) {
+            let mut origins = self.lineage(rows, [from.id].into()).origins.into_iter();
+            let Some((files, ..)) = origins.find(|(.., ty)| *ty == Type::Timestamp) else {
+                continue;
+            };
+            let (pattern, target) = (&self.plan.files[files].name, &to.name);
+            let message = format!(
+                "'{pattern}' has times with offsets for the column '{target}', which has local times only because its first \
+                 rows had. ALTER TABLE … ALTER COLUMN … TYPE timestamptz keeps the offsets, and AT TIME ZONE converts them"
+            );
+            return Err(wrong(message, Span::empty()));
+        }
+        Ok(())
+    }
+
     /// A warning for each column of a file that has more fractional digits than the declared column which rounds it.
     pub(super) fn rounded_columns(&self, rows: &Rows, targets: &[&StoredColumn]) -> Vec<String> {
         let rounds = |(from, to): &(&Column, &&StoredColumn)| {
@@ -216,7 +236,7 @@ impl Binder<'_> {
         self.trace(&rows.relation, same, false)
     }
 
-    /// The column that an expression is, perhaps as a text. `with_parts` adds the columns that it joins to a text.
+    /// The column that an expression is, perhaps as a text. `with_parts` adds the columns that it chooses from, or joins to a text.
     fn columns_in(&self, node: NodeId, with_parts: bool) -> Vec<ColumnId> {
         let (scalars, mut open, mut columns) = (&self.plan.scalars, vec![node], Vec::new());
         while let Some(node) = open.pop() {
@@ -226,6 +246,8 @@ impl Binder<'_> {
                     columns.extend(scalars.as_column(value[0]));
                 }
                 Op::Call(Function::Concat, parts) if with_parts => open.extend(parts.iter()),
+                Op::Call(Function::If, parts) if with_parts => open.extend(&parts[1..]),
+                Op::Coalesce(one, other) if with_parts => open.extend([one, other]),
                 // Such as the `md5` of a cast.
                 Op::Call(_, parts) if with_parts && scalars.ty(node) == Type::Text => {
                     open.extend(parts.iter().filter(|part| scalars.ty(**part) == Type::Text));

@@ -47,7 +47,9 @@ impl<'c> Binder<'c> {
                 _ => matches!(own, Declared::Padded(_)),
             });
             self.plan.scalars.program.remarks.declared.extend(declared.map(|own| (*id, own)));
-            self.set_width(*id, matches!(stored.columns[*at].declared, Some(Declared::Bits(_))));
+            // The nodes bind a view again, and know only the types of its tables.
+            let has_bits = matches!(stored.columns[*at].declared, Some(Declared::Bits(_)));
+            self.set_width(*id, has_bits && !self.is_view);
         }
         let first = scope.0.first().map(|entry| entry.id);
         if stored.masks.is_empty() && !stored.shows_ids && !self.may_name_rows {

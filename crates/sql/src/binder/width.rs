@@ -36,16 +36,18 @@ impl Binder<'_> {
 }
 
 impl Block<'_, '_> {
-    /// Whether an expression that gives an integer is narrow. Null goes with any width, and so do dates: the days
+    /// Whether an expression that gives an integer is narrow. Null and texts take any width, and so do dates: the days
     /// between two of them are an `integer`.
     pub(super) fn is_narrow(&self, expr: &Expr) -> bool {
-        use BinaryOperator::{Divide, Minus, Modulo, Multiply, Plus};
+        use BinaryOperator::{BitwiseAnd, BitwiseOr, Divide, Minus, Modulo, Multiply, Plus};
         match expr {
             _ if !self.binder.has(Choice::NarrowSums) => false,
             Expr::Nested(inner) | Expr::UnaryOp { expr: inner, .. } => self.is_narrow(inner),
+            // The type of a result must not depend on the value of a parameter.
+            Expr::Value(literal) if self.binder.parameters.contains(&literal.span) => false,
             Expr::Value(literal) => match &literal.value {
                 Value::Number(digits, _) => digits.parse::<i32>().is_ok(),
-                other => *other == Value::Null,
+                other => matches!(other, Value::Null | Value::SingleQuotedString(_)),
             },
             Expr::Identifier(name) => self.names_narrow(None, name),
             Expr::CompoundIdentifier(parts) => {
@@ -54,9 +56,11 @@ impl Block<'_, '_> {
             Expr::Cast { data_type, .. } | Expr::TypedString(TypedString { data_type, .. }) => {
                 *data_type == DataType::Date || Declared::bits_of(data_type).is_some()
             }
-            Expr::BinaryOp { left, op: Plus | Minus | Multiply | Divide | Modulo, right } => {
-                self.is_narrow(left) && self.is_narrow(right)
-            }
+            Expr::BinaryOp {
+                left,
+                op: Plus | Minus | Multiply | Divide | Modulo | BitwiseAnd | BitwiseOr,
+                right,
+            } => self.is_narrow(left) && self.is_narrow(right),
             Expr::Case { conditions, else_result, .. } => {
                 let results = conditions.iter().map(|when| &when.result);
                 results.chain(else_result.as_deref()).all(|result| self.is_narrow(result))

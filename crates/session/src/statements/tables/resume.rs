@@ -18,7 +18,7 @@ use crate::context::Rest;
 use crate::job::loaded;
 use crate::names::make_room;
 use crate::runner::Intake;
-use crate::runner::writes::{forgotten, warn_of_values};
+use crate::runner::writes::{check_values, forgotten, warn_of_values};
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Run, StatementContext};
@@ -104,6 +104,7 @@ async fn finish_statement(
             {
                 return Ok(None);
             }
+            check_values(run.cx, &table, new)?;
             table.widen(&new.columns)?;
             warn_of_values(run.cx, &table, &new.misfits);
             add_rows(run, &mut table, (new, None), &alias, conflict.as_ref()).await?
