@@ -203,7 +203,7 @@ async fn run_with(
             copies_command::raise(&cluster, copies, output).await
         }
         Command::AcceptLoss => copies_command::accept_loss(&cluster, output).await,
-        Command::Events(command) => events_command::run(cluster, command, output).await,
+        Command::Events(arguments) => events_command::run(cluster, arguments, output).await,
         Command::Chaos(command) => {
             chaos_command::run(cluster, global.cluster.as_deref(), command, output).await
         }

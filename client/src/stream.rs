@@ -146,6 +146,28 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
     Ok(files)
 }
 
+/// The name of a stream for which the command line has none.
+pub(crate) const DEFAULT_NAME: &str = "events";
+
+/// The stream that a command means, with its name: the one that it names, or else the only one, or else [`DEFAULT_NAME`].
+pub(crate) async fn choose(
+    cluster: &Cluster,
+    named: Option<&str>,
+) -> Result<(String, JobId), Error> {
+    let name = match named {
+        Some(name) => name.to_owned(),
+        None => only_name(cluster).await?.unwrap_or_else(|| DEFAULT_NAME.to_owned()),
+    };
+    find(cluster, &name).await.map(|job| (name, job))
+}
+
+/// The name that all streams have which the caller sees. `None` also if silent members may know of another one.
+async fn only_name(cluster: &Cluster) -> Result<Option<String>, Error> {
+    let listing = cortado_sdk::requests::jobs::<ListedJob>(cluster).await?;
+    let mut names = listing.jobs.into_iter().filter(|job| job.is_stream).map(|job| job.plan);
+    Ok(names.next().filter(|first| listing.gap.is_none() && names.all(|name| name == *first)))
+}
+
 /// The stream of a name: the one that runs, otherwise the newest.
 ///
 /// # Errors

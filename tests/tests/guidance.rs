@@ -87,13 +87,16 @@ fn run_says_where_its_reports_are(cluster: Cluster) {
 
 fn streams_are_named_where_users_look_for_them(cluster: Cluster) {
     sql(&cluster, OBJECTS).run().ok();
-    cluster
-        .cortado(&["events", "status"])
-        .run()
-        .exits(3, &["there is no stream 'events'", "--stream: usage"]);
+    let status = || cluster.cortado(&["events", "status"]).run();
+    let only = status().ok().stdout;
+    assert!(only.starts_with("the stream usage runs\nevents: "), "{only}");
     let tables =
         sql(&cluster, "SHOW TABLES").run().exits(0, &["SHOW STREAMS lists the streams: usage"]);
     assert_eq!(tables.stdout.lines().count(), 2, "{}", tables.stdout);
+    sql(&cluster, "CREATE STREAM calls (id text PRIMARY KEY, time timestamp DEFAULT now())")
+        .run()
+        .ok();
+    status().exits(3, &["there is no stream 'events'", "--stream: calls, usage"]);
 }
 
 fn the_prompt_lists_and_describes_like_psql(cluster: Cluster) {

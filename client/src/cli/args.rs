@@ -20,7 +20,10 @@ use crate::generate::coffee::Month;
 
 pub(super) use backup::{BackupCommand, NameArguments, OfflineCommand};
 pub(super) use chaos::{ChaosCommand, Group};
-pub(super) use events::{DeadArguments, DeadCommand, EventsCommand, PublishArguments};
+pub(super) use events::{
+    DeadArguments, DeadCommand, EventsArguments, EventsCommand, GeneratorArguments,
+    PublishArguments,
+};
 pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
 pub(super) use local::LocalCommand;
 #[cfg(target_os = "linux")]
@@ -47,13 +50,23 @@ const fn version() -> &'static str {
     version = VERSION,
     propagate_version = true,
     after_help = "\
-Examples:
-  cortado gen coffee --out data            a dataset to try it with
+A cluster on this machine, for the next examples:
+  cortado local up --dir demo && export CORTADO_CLUSTER=demo
+
+A meter:
+  cortado sql \"CREATE STREAM usage (id text PRIMARY KEY, time timestamp DEFAULT now(), n bigint)\"
+  echo '{\"id\": \"a\", \"n\": 5}' | cortado events publish -
+  cortado sql \"SELECT sum(n) FROM usage\"
+
+SQL over files, also without a cluster:
+  cortado gen coffee --out data
   cortado sql --data data \"SELECT count(*) FROM 'transactions/*.csv'\"
-  cortado local up --dir demo              five nodes on this machine
-  cortado --cluster demo run coffee --data data --out results
-  cortado --cluster demo verify JOB --recompute data
-  cortado local down --dir demo --wipe
+
+A job that writes reports:
+  cortado run coffee --data data --out results
+
+Stop the cluster, and delete its data:
+  cortado local down --wipe
 
 Exit codes:
   0 ok · 1 the job failed or was cancelled · 2 usage or bad input · 3 not found
@@ -71,6 +84,7 @@ pub(super) struct Arguments {
 
 /// Where the cluster is, and how to print.
 #[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Options of all commands")]
 pub(super) struct GlobalArguments {
     /// Profile directory of the cluster, as `cortado local up` writes one
     #[arg(long, global = true, value_name = "PROFILE", env = "CORTADO_CLUSTER")]
@@ -138,7 +152,7 @@ A stream of events, and a view that keeps its sums up to date:
     CREATE STREAM usage (id text, time timestamp, tokens bigint, PRIMARY KEY (id))
       WITH (time = 'time');
     CREATE MATERIALIZED VIEW total AS SELECT sum(tokens) AS tokens FROM usage\"
-  cortado --cluster demo events publish --stream usage --from events.ndjson
+  cortado --cluster demo events publish events.ndjson --stream usage
   cortado --cluster demo sql \"SELECT * FROM total\"")]
     Sql(SqlArguments),
     /// Run a cluster of node processes on this machine (Linux only)
@@ -252,8 +266,7 @@ Examples:
         follow: bool,
     },
     /// Publish events to a stream, follow its rows, and check them
-    #[command(subcommand)]
-    Events(EventsCommand),
+    Events(EventsArguments),
     /// Cause faults on purpose: kill nodes, cut their network, fill their disks
     ///
     /// For clusters that were started with --allow-chaos. Clients are never cut off, only nodes from

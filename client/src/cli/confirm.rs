@@ -6,7 +6,7 @@ use std::time::Duration;
 use cortado_protocol::job::JobState;
 use cortado_session::losses;
 
-use super::args::{Command, EventsCommand, GlobalArguments};
+use super::args::{Command, EventsArguments, EventsCommand, GlobalArguments};
 use super::cluster_commands::risk_of_forgetting;
 use super::{catalog_command, copies_command, output};
 use crate::{Cluster, Error, job, stream};
@@ -20,8 +20,8 @@ pub(super) fn is_wanted(global: &GlobalArguments) -> bool {
 pub(super) async fn command(cluster: &Cluster, command: &Command) -> Result<(), Error> {
     let id = match command {
         Command::Cancel { job } if !job.writes_table() => *job,
-        Command::Events(EventsCommand::Stop { stream, .. }) => {
-            stream::find(cluster, &stream.stream).await?
+        Command::Events(EventsArguments { stream, command: EventsCommand::Stop { .. } }) => {
+            stream::choose(cluster, stream.as_deref()).await?.1
         }
         Command::Recover => return ask(Some(catalog_command::RISK.to_owned())).await,
         Command::AcceptLoss => return ask(Some(copies_command::RISK.to_owned())).await,

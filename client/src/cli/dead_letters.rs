@@ -22,10 +22,10 @@ use crate::{Cluster, Error, history, stream};
 /// Prints the dead letters of a stream.
 pub(super) async fn list(
     cluster: &Arc<Cluster>,
+    job: JobId,
     list: &DeadArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let job = stream::find(cluster, &list.stream.stream).await?;
     let plan = history::plan(cluster, job).await?;
     let rows = letters::rows(&**cluster, job, list.reason.as_deref()).await?;
     let distinct = letters::distinct(&**cluster, job, &plan, &rows).await?;
@@ -88,10 +88,10 @@ pub(super) async fn show(
 /// webhooks.
 pub(super) async fn replay(
     cluster: Arc<Cluster>,
+    job: JobId,
     list: &DeadArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let job = stream::find(&cluster, &list.stream.stream).await?;
     letters::await_rows(&*cluster, job).await?;
     let rows = letters::rows(&*cluster, job, list.reason.as_deref()).await?;
     let (publisher, observer) = (&new_name(REPLAY), &Counts::default());

@@ -10,7 +10,7 @@ use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
 use cortado_sdk::streams::open_publishers;
 use serde_json::{Value, json};
 
-use super::args::{DeadCommand, EventsCommand};
+use super::args::{DeadCommand, EventsArguments, EventsCommand};
 use super::events_text;
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
@@ -25,18 +25,21 @@ const COUNTED_FOR: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(
     cluster: Arc<Cluster>,
-    command: EventsCommand,
+    EventsArguments { stream, command }: EventsArguments,
     output: Output,
 ) -> Result<(), Error> {
+    let named = stream.as_deref();
+    // Two commands need no stream that exists.
+    let chosen = stream::choose(&cluster, named);
     match command {
-        EventsCommand::Start { plan, schemas, window, regions, stream } => {
+        EventsCommand::Start { plan, schemas, window, regions } => {
             let mut source = StreamSource::load(&plan, schemas.as_deref())?;
             if let Some(window) = window {
                 source = source.with_windows(&plan, &window)?;
             }
             stream::allow_regions(&mut source.schemas, &regions)?;
-            let name = stream.stream;
-            let (job, new) = stream::start(&cluster, &name, &source).await?;
+            let name = named.unwrap_or(stream::DEFAULT_NAME);
+            let (job, new) = stream::start(&cluster, name, &source).await?;
             if !new && !regions.is_empty() {
                 let (set, mut schemas) = stream::schemas(&cluster, job).await?;
                 if stream::allow_regions(&mut schemas, &regions)? {
@@ -50,54 +53,56 @@ pub(super) async fn run(
                 format!("stream {name} {state} (job {job}); its outputs: {}", outputs.join(", "))
             })
         }
-        EventsCommand::Stop { wait, stream } => stop(&cluster, &stream.stream, wait, output).await,
-        EventsCommand::Resume { stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Stop { wait } => stop(&cluster, chosen.await?, wait, output).await,
+        EventsCommand::Resume => {
+            let (stream, job) = chosen.await?;
             stream::resume(&cluster, job).await?;
-            output.show(&json!({ "stream": stream.stream, "job": job }), |_| {
-                format!("stream {} works again", stream.stream)
+            output.show(&json!({ "stream": stream, "job": job }), |_| {
+                format!("stream {} works again", stream)
             })
         }
-        EventsCommand::Publish(arguments) => publish_command::run(cluster, arguments, output).await,
-        EventsCommand::Tail { output: name, after, no_follow, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Publish(arguments) => {
+            publish_command::run(Arc::clone(&cluster), named, arguments, output).await
+        }
+        EventsCommand::Tail { output: name, after, no_follow } => {
+            let (_, job) = chosen.await?;
             tail(&cluster, job, &name, after.unwrap_or_default(), no_follow, output).await
         }
-        EventsCommand::Status { over, stream } => {
+        EventsCommand::Status { over } => {
             let over = over.map(Duration::from_secs_f64);
             let over = over.unwrap_or(if output.json { Duration::ZERO } else { COUNTED_FOR });
-            let report = status(&cluster, &stream.stream, over).await?;
+            let report = status(&cluster, chosen.await?, over).await?;
             output.show(&report, |report| events_text::status(report, now_ms()))
         }
-        EventsCommand::Secret { output: name, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Secret { output: name } => {
+            let (stream, job) = chosen.await?;
             let secret = stream::webhook_secret(&cluster, job, &name).await?;
-            let value = json!({ "stream": stream.stream, "output": name, "secret": secret });
+            let value = json!({ "stream": stream, "output": name, "secret": secret });
             output.show(&value, |_| secret.clone())
         }
-        EventsCommand::Reload { schemas, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Reload { schemas } => {
+            let (stream, job) = chosen.await?;
             let files = match schemas {
                 Some(folder) => stream::read_schemas(&folder)?,
                 None => stream::built_in(),
             };
             let set = stream::status(&cluster, job).await?.schema_set.map_or(0, |set| set + 1);
             stream::put_schemas(&cluster, job, set, files).await?;
-            output.show(&json!({ "stream": stream.stream, "schema_set": set }), |_| {
+            output.show(&json!({ "stream": stream, "schema_set": set }), |_| {
                 format!("schema set {set} is in force")
             })
         }
-        EventsCommand::Upgrade { stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Upgrade => {
+            let (stream, job) = chosen.await?;
             let (rules, set) = stream::upgrade(&cluster, job).await?;
-            let value = json!({ "stream": stream.stream, "rules": rules, "new_schema_set": set });
+            let value = json!({ "stream": stream, "rules": rules, "new_schema_set": set });
             output.show(&value, |_| match set {
                 Some(set) => format!("new batches get rules {rules}, with schema set {set}"),
                 None => format!("the stream has rules {rules}, the newest that all nodes have"),
             })
         }
-        EventsCommand::Metrics { mut wanted, region, date, source, output: name, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Metrics { mut wanted, region, date, source, output: name } => {
+            let (_, job) = chosen.await?;
             let more = [("region", region), ("date", date)];
             let more = more.into_iter().filter_map(|(field, text)| Some((field.to_owned(), text?)));
             wanted.extend(more);
@@ -105,47 +110,44 @@ pub(super) async fn run(
             metrics(&cluster, (job, &name), &wanted, output).await
         }
         EventsCommand::Dead { command: None, list } => {
-            dead_letters::list(&cluster, &list, output).await
+            dead_letters::list(&cluster, chosen.await?.1, &list, output).await
         }
-        EventsCommand::Dead { command: Some(DeadCommand::Show { id, stream }), .. } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Dead { command: Some(DeadCommand::Show { id }), .. } => {
+            let (_, job) = chosen.await?;
             dead_letters::show(&cluster, job, id, output).await
         }
         EventsCommand::Dead { command: Some(DeadCommand::Replay(list)), .. } => {
-            dead_letters::replay(cluster, &list, output).await
+            dead_letters::replay(Arc::clone(&cluster), chosen.await?.1, &list, output).await
         }
-        EventsCommand::Dead {
-            command: Some(DeadCommand::Delete { ids, containing, stream }),
-            ..
-        } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Dead { command: Some(DeadCommand::Delete { ids, containing }), .. } => {
+            let (_, job) = chosen.await?;
             dead_letters::delete(&cluster, job, LetterFilter { ids, text: containing }, output)
                 .await
         }
-        EventsCommand::Check { counts, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Check { counts } => {
+            let (_, job) = chosen.await?;
             second_count::check(&cluster, job, counts, output).await
         }
-        EventsCommand::Trace { metric, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Trace { metric } => {
+            let (_, job) = chosen.await?;
             second_count::trace(&cluster, job, &metric, output).await
         }
-        EventsCommand::Replay { from, to, publisher, from_batch, out, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Replay { from, to, publisher, from_batch, out } => {
+            let (_, job) = chosen.await?;
             let wanted = match publisher {
                 Some(name) => Selection::Publisher(name, from_batch),
                 None => Selection::Times(from.unwrap_or(i64::MIN)..to.unwrap_or(i64::MAX)),
             };
             second_count::replay(&cluster, job, wanted, out.as_deref(), output).await
         }
-        EventsCommand::Audit { out, sql, follow, prune, lag_file, jsonl, stream } => {
-            let job = stream::find(&cluster, &stream.stream).await?;
+        EventsCommand::Audit { out, sql, follow, prune, lag_file, jsonl } => {
+            let (stream, job) = chosen.await?;
             match jsonl {
                 Some(path) => audit_export::run(&cluster, job, &path, output).await,
                 None => {
                     let files = (out.as_deref(), sql.as_deref());
-                    let name = &stream.stream;
-                    let lag_file = lag_file.as_deref().map(|path| LagFile { path, stream: name });
+                    let lag_file =
+                        lag_file.as_deref().map(|path| LagFile { path, stream: &stream });
                     let options = audit_command::Options { follow, prune, lag_file };
                     audit_command::run(&cluster, job, files, options, output).await
                 }
@@ -155,10 +157,14 @@ pub(super) async fn run(
 }
 
 /// Stops a stream, and says whether it has ended or what it waits for.
-async fn stop(cluster: &Cluster, name: &str, wait: bool, output: Output) -> Result<(), Error> {
-    let job = stream::find(cluster, name).await?;
+async fn stop(
+    cluster: &Cluster,
+    (name, job): (String, JobId),
+    wait: bool,
+    output: Output,
+) -> Result<(), Error> {
     stream::stop(cluster, job).await?;
-    let status = stream::end::wait(cluster, (name, job), wait).await?;
+    let status = stream::end::wait(cluster, (&name, job), wait).await?;
     let open: Vec<_> = open_publishers(&status).collect();
     let value = json!({ "stream": name, "job": job, "waits_for": open, "ended": status.ended });
     output.show(&value, |_| match (status.ended, open.is_empty()) {
@@ -176,11 +182,14 @@ async fn stop(cluster: &Cluster, name: &str, wait: bool, output: Output) -> Resu
 
 /// The status of a stream, with the events in a second while this time passes. If all publishers have ended,
 /// there is nothing to wait for.
-async fn status(cluster: &Cluster, name: &str, over: Duration) -> Result<Stream, Error> {
-    let job = stream::find(cluster, name).await?;
+async fn status(
+    cluster: &Cluster,
+    (name, job): (String, JobId),
+    over: Duration,
+) -> Result<Stream, Error> {
     let has_columns = history::plan(cluster, job).await?.has_columns();
     let report = async || {
-        let report = Stream::new(name, job, &stream::status(cluster, job).await?);
+        let report = Stream::new(&name, job, &stream::status(cluster, job).await?);
         let views = if has_columns { Some(views::list(cluster, job).await) } else { None };
         let views = match views.transpose() {
             // A caller that may only post does not get them.

@@ -52,14 +52,7 @@ fn lines(stream: &Stream) -> Vec<String> {
         None => ("windows", "in open windows"),
     };
     let mut lines = vec![
-        format!("the stream {state}"),
-        format!("watermark: {watermark}"),
-        format!(
-            "{windows}: {} open, {} closed, {} published",
-            stream.open_windows,
-            stream.closed_windows,
-            row_count(stream.published)
-        ),
+        format!("the stream {} {state}", stream.stream),
         format!(
             "events: {} received, {} counted, {} duplicates, {deleted}{} dead letters, {} {open}{retired}",
             grouped(events.received),
@@ -78,6 +71,15 @@ fn lines(stream: &Stream) -> Vec<String> {
     if let Some(rate) = stream.events_per_second {
         lines.push(format!("rate: {} events/s", number(rate)));
     }
+    lines.extend([
+        format!("watermark: {watermark}"),
+        format!(
+            "{windows}: {} open, {} closed, {} published",
+            stream.open_windows,
+            stream.closed_windows,
+            row_count(stream.published)
+        ),
+    ]);
     if let Some(lag_ms) = stream.lag_ms {
         let lag = span(lag_ms);
         lines.push(format!(

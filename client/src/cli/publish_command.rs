@@ -10,7 +10,7 @@ use cortado_session::lock;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::args::PublishArguments;
+use super::args::{GeneratorArguments, PublishArguments};
 use super::output::{self, Output, grouped};
 use super::publish_input::{Origin, convert};
 use crate::generate::events::{Bursts, EventOptions};
@@ -102,24 +102,36 @@ fn print(events: &EventOptions, count: Option<u64>, output: Output) -> Result<()
 
 pub(super) async fn run(
     cluster: Arc<Cluster>,
+    stream: Option<&str>,
     arguments: PublishArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let PublishArguments { rate, lasts, count, seed, duplicates, out_of_order, invalid, .. } =
-        arguments;
-    let PublishArguments { burst_probability, burst_size, .. } = arguments;
-    let (named, regions) = (arguments.publisher.is_some(), arguments.regions);
-    let disorder_ms = (out_of_order * 1_000.0) as i64;
+    let GeneratorArguments {
+        rate,
+        lasts,
+        count,
+        seed,
+        duplicates,
+        invalid,
+        burst_probability,
+        burst_size,
+        regions,
+        strict,
+        dry_run,
+    } = arguments.generator;
+    let named = arguments.publisher.is_some();
+    let disorder_ms = (arguments.out_of_order * 1_000.0) as i64;
     let publisher = arguments.publisher.unwrap_or_else(|| new_name("publisher-"));
     let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
     let bursts = Bursts { probability: burst_probability, size: burst_size };
     let synthetic = Synthetic { seed, rate, count, duplicates, invalid, bursts, regions };
-    if arguments.dry_run {
+    if dry_run {
         return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
     }
     let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
-    let origin = arguments.from.map(|from| Origin::of(from, &arguments.read, types)).transpose()?;
-    let job = stream::find(&cluster, &arguments.stream.stream).await?;
+    let file = arguments.file.or(arguments.from);
+    let origin = file.map(|file| Origin::of(file, &arguments.read, types)).transpose()?;
+    let (_, job) = stream::choose(&cluster, stream).await?;
     let (plan, mut converted) = (history::plan(&cluster, job).await?, None);
     let source = match origin {
         Some(Origin::Json(input)) => Source::Input(input),
@@ -135,14 +147,13 @@ pub(super) async fn run(
             }
         }
         None if plan.has_columns() => {
-            let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name your \
-                           events with --from FILE, or --from - for standard input";
+            let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name the \
+                           file of your events, or - for standard input";
             return Err(Error::BadInput(message.to_owned()));
         }
         None => Source::Synthetic(synthetic),
     };
-    let expects_invalid =
-        matches!(source, Source::Synthetic(_)) && invalid > 0.0 && !arguments.strict;
+    let expects_invalid = matches!(source, Source::Synthetic(_)) && invalid > 0.0 && !strict;
     let options =
         Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
     if !named {

@@ -1,4 +1,4 @@
-//! What `cortado events publish --from` reads: JSON as it is, and tables as the events that `INSERT` would make of them.
+//! What `cortado events publish` reads: JSON as it is, and tables as the events that `INSERT` would make of them.
 
 use std::fs::File;
 use std::io::Read;

@@ -68,7 +68,9 @@ fn parameters(help: &str) -> Vec<Parameter> {
         facts.extend(head.ends_with("...").then(|| "takes several values".to_owned()));
         all.push(Parameter { name: format!("#{number}"), facts });
     }
-    for (head, text) in entries(help, "Options:") {
+    let titles = help.lines().filter(|line| line.ends_with(':') && !line.starts_with(' '));
+    let options = titles.flat_map(|title| entries(help, title));
+    for (head, text) in options.filter(|(head, _)| head.starts_with('-')) {
         let (short, long) = head.split_once(", ").map_or((None, head), |it| (Some(it.0), it.1));
         let (name, value) = long.split_once(' ').unwrap_or((long, ""));
         let mut facts = facts(&text);

@@ -9,57 +9,44 @@ use cortado_protocol::stream::{Cursor, Place};
 use crate::Error;
 
 /// `cortado events …`
+#[derive(Debug, Args)]
+pub(crate) struct EventsArguments {
+    /// Name of the stream; by default the only one, or else `events`
+    #[arg(long, global = true, value_name = "NAME", value_parser = name)]
+    pub(crate) stream: Option<String>,
+    #[command(subcommand)]
+    pub(crate) command: EventsCommand,
+}
+
+/// What to do with a stream.
 #[derive(Debug, Subcommand)]
 pub(crate) enum EventsCommand {
-    /// Make the stream; harmless if it runs already
-    #[command(after_help = "\
-Examples:
-  cortado events start
-  cortado events start plans/clicks.toml --stream clicks --schemas schemas")]
-    Start {
-        /// `events`, or the path of a plan file
-        #[arg(default_value = "events")]
-        plan: String,
-        /// Folder of JSON Schemas (files that end in .json), instead of those that are built in
-        #[arg(long, value_name = "DIR")]
-        schemas: Option<PathBuf>,
-        /// Length of the windows, such as 10s, in place of that in the plan `events`
-        #[arg(long, value_name = "TIME")]
-        window: Option<String>,
-        /// Regions that events may name, beside those in the schemas; also for a stream that runs already
-        #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = region)]
-        regions: Vec<String>,
-        #[command(flatten)]
-        stream: StreamArgument,
-    },
-    /// End the stream: it takes no new publisher, and its last windows close when all publishers have
-    /// ended
-    ///
-    /// Returns when the last rows are published. If publishers still send, it names them and returns.
-    Stop {
-        /// Wait for publishers that still send, too, and for webhooks that fail
-        #[arg(long)]
-        wait: bool,
-        #[command(flatten)]
-        stream: StreamArgument,
-    },
-    /// Let the webhooks of a restored stream go on, or a stream that is suspended or disputed
-    Resume {
-        #[command(flatten)]
-        stream: StreamArgument,
-    },
-    /// Publish events, synthetic ones or those of a file
+    /// Publish the events of a file or a pipe, or synthetic ones
     ///
     /// Returns when every event is on enough disks. A publisher that was killed continues under its
     /// name, with the same options, and sends only what is missing.
     #[command(after_help = "\
 Examples:
-  cortado events publish --rate 1000 --for 60s
-  cortado events publish --publisher north --duplicates 0.01 --invalid 0.01 --count 100000
-  cortado events publish --publisher import --from old.ndjson --backfill
-  cortado events publish --from export.json.gz --read encoding=latin1
-  tail -f app.log | cortado events publish --publisher app --from -")]
+  cortado events publish events.ndjson
+  cortado events publish old.csv --stream usage --publisher import --backfill
+  tail -f app.log | cortado events publish - --publisher app
+  cortado events publish --rate 1000 --for 60s --duplicates 0.01")]
     Publish(PublishArguments),
+    /// Show what was received, counted and refused, the views, and what the stream waits for
+    Status {
+        /// Count for this time how many events come in a second. By default 2s, and with --json 0s, which
+        /// leaves the rates out
+        #[arg(long, value_name = "TIME", value_parser = seconds)]
+        over: Option<f64>,
+    },
+    /// List the events that are not counted, show one as it was sent, or send them again
+    #[command(args_conflicts_with_subcommands = true)]
+    Dead {
+        #[command(subcommand)]
+        command: Option<DeadCommand>,
+        #[command(flatten)]
+        list: DeadArguments,
+    },
     /// Print the rows of an output as they are published, one JSON object a line
     ///
     /// Each line carries a cursor. With --after CURSOR the output continues behind that line, on
@@ -77,18 +64,44 @@ Examples:
         /// End when all rows that there are now were printed
         #[arg(long)]
         no_follow: bool,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
-    /// Show publishers, rates, windows, views and counts, and what the stream waits for
-    Status {
-        /// Count for this time how many events come in a second. By default 2s, and with --json 0s, which
-        /// leaves the rates out
-        #[arg(long, value_name = "TIME", value_parser = seconds)]
-        over: Option<f64>,
-        #[command(flatten)]
-        stream: StreamArgument,
+    /// Check that every event received is counted, a copy, a dead letter or in an open window, and that
+    /// windows, metrics and views are what a second count of all events gives (exit code 4 if not)
+    Check {
+        /// Only add up the counts, without reading all events
+        #[arg(long)]
+        counts: bool,
     },
+    /// Make a stream of a TOML plan, by default under the name `events`; harmless if it runs already
+    #[command(after_help = "\
+Examples:
+  cortado events start
+  cortado events start plans/clicks.toml --stream clicks --schemas schemas")]
+    Start {
+        /// `events`, or the path of a plan file
+        #[arg(default_value = "events")]
+        plan: String,
+        /// Folder of JSON Schemas (files that end in .json), instead of those that are built in
+        #[arg(long, value_name = "DIR")]
+        schemas: Option<PathBuf>,
+        /// Length of the windows, such as 10s, in place of that in the plan `events`
+        #[arg(long, value_name = "TIME")]
+        window: Option<String>,
+        /// Regions that events may name, beside those in the schemas; also for a stream that runs already
+        #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = region)]
+        regions: Vec<String>,
+    },
+    /// End the stream: it takes no new publisher, and its last windows close when all publishers have
+    /// ended
+    ///
+    /// Returns when the last rows are published. If publishers still send, it names them and returns.
+    Stop {
+        /// Wait for publishers that still send, too, and for webhooks that fail
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Let the webhooks of a restored stream go on, or a stream that is suspended or disputed
+    Resume,
     /// Print the secret that signs the requests of a webhook which names none
     #[command(after_help = "\
 Example:
@@ -96,22 +109,15 @@ Example:
     Secret {
         /// Name of the output, or of a view
         output: String,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Put a new schema set in force: later batches are validated with it, earlier ones keep theirs
     Reload {
         /// Folder of JSON Schemas (files that end in .json), instead of those that are built in
         #[arg(long, value_name = "DIR")]
         schemas: Option<PathBuf>,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Give a running stream the newest rules that all nodes have; what it has counted stays as it is
-    Upgrade {
-        #[command(flatten)]
-        stream: StreamArgument,
-    },
+    Upgrade,
     /// Show the current daily metrics
     Metrics {
         /// Only rows in which this field has this text, such as region=norte; may be repeated
@@ -129,25 +135,6 @@ Example:
         /// Name of the output, for streams with another plan
         #[arg(long, value_name = "OUTPUT", default_value = "metrics.daily")]
         output: String,
-        #[command(flatten)]
-        stream: StreamArgument,
-    },
-    /// List the events that are not counted, show one as it was sent, or send them again
-    #[command(args_conflicts_with_subcommands = true)]
-    Dead {
-        #[command(subcommand)]
-        command: Option<DeadCommand>,
-        #[command(flatten)]
-        list: DeadArguments,
-    },
-    /// Check that every event received is counted, a copy, a dead letter or in an open window, and that
-    /// windows, metrics and views are what a second count of all events gives (exit code 4 if not)
-    Check {
-        /// Only add up the counts, without reading all events
-        #[arg(long)]
-        counts: bool,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Print the ids of the events that a metric or a row of a view counts, one a line
     #[command(after_help = "\
@@ -157,8 +144,6 @@ Examples:
     Trace {
         /// The `metric_id` of a row, or the `key` of a view's row
         metric: String,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Write events, metrics and which event counts in which metric to a SQLite file, and query it
     ///
@@ -190,8 +175,6 @@ Examples:
         /// `contribution_type`
         #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow", "prune"])]
         jsonl: Option<PathBuf>,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Count windows a second time, from the events as they are kept, and print what differs from what was
     /// published (exit code 4 if anything does)
@@ -215,8 +198,6 @@ Examples:
         /// Write the windows of the second count to this file, one JSON object a line
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
 }
 
@@ -228,8 +209,6 @@ pub(crate) enum DeadCommand {
         /// The `dead_id` of a dead letter
         #[arg(value_parser = place)]
         id: Place,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
     /// Send dead letters through the stream again, after the schemas were fixed
     ///
@@ -243,8 +222,6 @@ pub(crate) enum DeadCommand {
         /// All dead letters that contain this text
         #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
         containing: Option<String>,
-        #[command(flatten)]
-        stream: StreamArgument,
     },
 }
 
@@ -254,29 +231,53 @@ pub(crate) struct DeadArguments {
     /// Only those whose reason has this text in it
     #[arg(long, value_name = "TEXT")]
     pub(crate) reason: Option<String>,
-    #[command(flatten)]
-    pub(crate) stream: StreamArgument,
-}
-
-/// Which stream.
-#[derive(Debug, Args)]
-pub(crate) struct StreamArgument {
-    /// Name of the stream
-    #[arg(long, value_name = "NAME", default_value = "events", value_parser = name)]
-    pub(crate) stream: String,
 }
 
 /// Arguments of `events publish`.
 #[derive(Debug, Args)]
 pub(crate) struct PublishArguments {
+    /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, CSV,
+    /// Parquet or a workbook. Text may be compressed with gzip, zstd, bzip2 or xz
+    #[arg(value_name = "FILE", group = "input")]
+    pub(crate) file: Option<PathBuf>,
+    /// The same as FILE
+    #[arg(long, value_name = "FILE", group = "input")]
+    pub(crate) from: Option<PathBuf>,
+    /// How the file is read if its name and its first bytes do not tell: format=csv, encoding=latin1,
+    /// delimiter=;
+    #[arg(long, value_name = "KEY=VALUE", requires = "input")]
+    pub(crate) read: Vec<String>,
+    /// For CSV and workbooks: types of the file's columns, instead of guessed ones: day=date(%d/%m/%Y)
+    #[arg(long, value_name = "COLUMN=TYPE,…", requires = "input")]
+    pub(in crate::cli) types: Vec<super::Types>,
+    /// Fail (exit code 1) if more events become dead letters, or rows are rejected: a number, or a share such as 0.5%
+    #[arg(long, value_name = "N|N%", default_value = "0")]
+    pub(in crate::cli) max_rejects: MaxRejects,
+    /// Name of the publisher, under which it can continue; by default a new one
+    #[arg(long, value_name = "NAME", value_parser = name)]
+    pub(crate) publisher: Option<String>,
+    /// Import old events in any order: windows do not wait for them, and none is retired meanwhile
+    #[arg(long)]
+    pub(crate) backfill: bool,
+    /// Seconds by which an event may be older than the one before
+    #[arg(long, value_name = "SECONDS", default_value_t = 0.0, value_parser = number)]
+    pub(crate) out_of_order: f64,
+    #[command(flatten)]
+    pub(crate) generator: GeneratorArguments,
+}
+
+/// What `events publish` makes without a file.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Synthetic events, without a file")]
+pub(crate) struct GeneratorArguments {
     /// Events in a second
     #[arg(long, value_name = "N", default_value_t = 100.0, value_parser = rate)]
     pub(crate) rate: f64,
     /// Publish for this time, such as 60s or 5m; without it and --count until Ctrl-C
-    #[arg(long = "for", value_name = "TIME", value_parser = seconds, conflicts_with = "count")]
+    #[arg(long = "for", value_name = "TIME", value_parser = seconds, conflicts_with_all = ["count", "input"])]
     pub(crate) lasts: Option<f64>,
     /// Publish this number of events
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", conflicts_with = "input")]
     pub(crate) count: Option<u64>,
     /// Seed of the random numbers: the same seed, the same events
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
@@ -284,9 +285,6 @@ pub(crate) struct PublishArguments {
     /// Chance that an event is sent a second time, such as 0.01
     #[arg(long, value_name = "P", default_value_t = 0.0, value_parser = chance)]
     pub(crate) duplicates: f64,
-    /// Seconds by which an event may be older than the one before
-    #[arg(long, value_name = "SECONDS", default_value_t = 0.0, value_parser = number)]
-    pub(crate) out_of_order: f64,
     /// Chance that an event is not valid
     #[arg(long, value_name = "P", default_value_t = 0.0, value_parser = chance)]
     pub(crate) invalid: f64,
@@ -300,34 +298,12 @@ pub(crate) struct PublishArguments {
     /// Regions of the events, the most frequent ones first, in place of the five usual ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = region)]
     pub(crate) regions: Vec<String>,
-    /// Name of the publisher, under which it can continue; by default a new one
-    #[arg(long, value_name = "NAME", value_parser = name)]
-    pub(crate) publisher: Option<String>,
-    /// Import old events in any order: windows do not wait for them, and none is retired meanwhile
-    #[arg(long)]
-    pub(crate) backfill: bool,
-    /// File of events, or - for standard input: NDJSON, JSON objects or arrays of them, CSV,
-    /// Parquet or a workbook. Text may be compressed with gzip, zstd, bzip2 or xz
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["count", "lasts"])]
-    pub(crate) from: Option<PathBuf>,
-    /// How --from is read if its name and its first bytes do not tell: format=csv, encoding=latin1,
-    /// delimiter=;
-    #[arg(long, value_name = "KEY=VALUE", requires = "from")]
-    pub(crate) read: Vec<String>,
-    /// For CSV and workbooks: types of the file's columns, instead of guessed ones: day=date(%d/%m/%Y)
-    #[arg(long, value_name = "COLUMN=TYPE,…", requires = "from")]
-    pub(in crate::cli) types: Vec<super::Types>,
-    /// Fail (exit code 1) if more events become dead letters, or rows are rejected: a number, or a share such as 0.5%
-    #[arg(long, value_name = "N|N%", default_value = "0")]
-    pub(in crate::cli) max_rejects: MaxRejects,
     /// Also count the synthetic events of --invalid as rejected
     #[arg(long)]
     pub(crate) strict: bool,
     /// Print the synthetic events, and send nothing
-    #[arg(long, conflicts_with = "from")]
+    #[arg(long, conflicts_with = "input")]
     pub(crate) dry_run: bool,
-    #[command(flatten)]
-    pub(crate) stream: StreamArgument,
 }
 
 fn region(text: &str) -> Result<String, Error> {

@@ -10,6 +10,9 @@ use cortado_engine::sql::Dialect;
 use crate::Error;
 use crate::cli::read_options::ReadOption;
 
+const READING: &str = "Reading files";
+const WRITING: &str = "Writing rows";
+
 /// Arguments of `sql`.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct SqlArguments {
@@ -20,23 +23,23 @@ pub(in crate::cli) struct SqlArguments {
     #[arg(short, long, value_name = "FILE")]
     pub(in crate::cli) file: Option<PathBuf>,
     /// Folder in which the paths of FROM begin
-    #[arg(long, value_name = "DIR", default_value = ".")]
+    #[arg(long, value_name = "DIR", default_value = ".", help_heading = READING)]
     pub(in crate::cli) data: PathBuf,
     /// File for the rows, instead of standard output
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = WRITING)]
     pub(in crate::cli) out: Option<PathBuf>,
     /// Format of the rows. By default a file's extension decides; a terminal gets a table, and a pipe CSV
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = WRITING)]
     pub(in crate::cli) format: Option<RowFormat>,
     /// Types of the files' columns, instead of guessed ones: zip=text,price=decimal(10,2)
-    #[arg(long, value_name = "COLUMN=TYPE,…")]
+    #[arg(long, value_name = "COLUMN=TYPE,…", help_heading = READING)]
     pub(in crate::cli) types: Vec<Types>,
     /// Say how files are written: delimiter=; or encoding=latin1 for all, PATTERN.KEY=VALUE for one pattern.
     /// docs/reference/formats.md has the keys
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, value_name = "KEY=VALUE", help_heading = READING)]
     pub(in crate::cli) read: Vec<ReadOption>,
     /// Leave out so many malformed rows of files: a number, or a share such as 0.5%. With more, a statement fails
-    #[arg(long, value_name = "N|N%", default_value = "0")]
+    #[arg(long, value_name = "N|N%", default_value = "0", help_heading = READING)]
     pub(in crate::cli) max_rejects: MaxRejects,
     /// Print the job's id once everything is uploaded, and do not wait for the rows
     #[arg(long, conflicts_with_all = ["out", "format", "spreadsheet"])]
@@ -51,7 +54,7 @@ pub(in crate::cli) struct SqlArguments {
     #[arg(long, value_name = "KEY")]
     pub(in crate::cli) idempotency_key: Option<String>,
     /// Write CSV in which no text can be taken for a formula: such texts get an apostrophe before them
-    #[arg(long)]
+    #[arg(long, help_heading = WRITING)]
     pub(in crate::cli) spreadsheet: bool,
 }
 
