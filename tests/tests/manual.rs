@@ -116,9 +116,7 @@ fn the_backup_guide_restores_a_lost_cluster() {
 fn the_meter_of_the_readme_runs_as_written() {
     let readme = read("README.md");
     let meter = readme.split("\n## ").find(|part| part.starts_with("A meter")).unwrap();
-    // A small form of what scripts/demo.sh leaves behind.
-    let demo = "cortado gen coffee --out demo/data --months 202401 --transactions-per-month 100 --users 100";
-    run_guide(&format!("\n```sh\n{demo}\n```\n{meter}"));
+    run_guide(meter);
 }
 
 /// Runs the commands of a page in one shell, and looks for each line of output that the page shows.
