@@ -217,6 +217,11 @@ fn a_publisher_whose_clock_stands_still_does_not_open_one_generation_twice() {
 }
 
 #[test]
+fn a_spending_that_is_both_retired_and_overdrawn_fails_for_either() {
+    run(7_146_950, Scenario::of_seed(7_146_950));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }

@@ -115,7 +115,10 @@ fn each_view_is_an_output_whose_rows_keep_their_digits(cluster: Cluster) {
     let http = cluster.http("node-1");
     let live = http.events("/api/v1/streams/events/hourly", None);
     cluster.publish_lines("first", &first_events());
-    cluster.cortado(&["events", "publish", "--count", "1"]).run().exits(2, &["the file of your events"]);
+    cluster
+        .cortado(&["events", "publish", "--count", "1"])
+        .run()
+        .exits(2, &["the file of your events"]);
     cluster.cortado(&["events", "metrics"]).run().exits(2, &["views instead of metrics"]);
     cluster.cortado(&["events", "stop"]).run().ok();
 

@@ -85,8 +85,23 @@ impl Database {
         (0..=bound.max(0)).find_map(|kept_from| {
             let mut after = self.clone();
             let answer = after.apply(statement, kept_from);
-            (answer == *heard || *heard == Answer::Unheard && !answer.is_error()).then_some(after)
+            let fits = match heard {
+                Answer::Unheard => !answer.is_error(),
+                // It has two faults. The commit refuses a retired event, and the check of the credit comes before.
+                Answer::Overdrawn if answer == Answer::Retired => self.lacks_credit(statement),
+                _ => answer == *heard,
+            };
+            fits.then_some(after)
         })
+    }
+
+    /// Whether a statement spends more than its customer has.
+    fn lacks_credit(&self, statement: &Statement) -> bool {
+        let (Statement::Spend((id, cost)), Some(credits)) = (statement, self.tables.get(CREDITS))
+        else {
+            return false;
+        };
+        credits.clone().charge(id % CUSTOMERS, *cost) == Answer::Overdrawn
     }
 
     /// After an error, the database is of no more use.
