@@ -58,7 +58,7 @@ pub(super) async fn run(
             let (stream, job) = chosen.await?;
             stream::resume(&cluster, job).await?;
             output.show(&json!({ "stream": stream, "job": job }), |_| {
-                format!("stream {} works again", stream)
+                format!("stream {stream} works again")
             })
         }
         EventsCommand::Publish(arguments) => {

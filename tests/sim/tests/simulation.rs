@@ -222,6 +222,11 @@ fn a_spending_that_is_both_retired_and_overdrawn_fails_for_either() {
 }
 
 #[test]
+fn a_conflict_has_a_letter_although_another_coordinator_took_it_for_a_duplicate() {
+    run(7_151_773, Scenario::of_seed(7_151_773));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }

@@ -1,5 +1,5 @@
-//! Finds the columns that hold durations, or the periods of pandas. Parquet has them as bare integers; only the schema that Arrow's writers add
-//! names their units.
+//! Finds the columns that hold durations, or the periods of pandas. Parquet has them as bare integers; only the schema
+//! that Arrow's writers add names their units.
 
 use data_encoding::BASE64;
 use parquet::file::metadata::FileMetaData;

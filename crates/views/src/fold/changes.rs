@@ -53,7 +53,12 @@ impl Changes<'_> {
                 && effect == Effect::Adds
                 && self.give_one_row(old, event);
             effect = if is_there { Effect::Nothing } else { effect };
-            self.change(old, before, (Outcome::of(old, event), event), id, is_there);
+            let now = Outcome::of(old, event);
+            // Its letter may have been left out, for a cut in which it is a duplicate of a third event.
+            if (before, now) == (Outcome::Conflict, Outcome::Conflict) {
+                self.note_conflict(old, event, id);
+            }
+            self.change(old, before, (now, event), id, is_there);
         }
         if event.at_ms < from_ms {
             return Effect::Nothing;
@@ -118,9 +123,13 @@ impl Changes<'_> {
         self.folded.statements.deleted += u64::from(outcome == Outcome::Deleted);
         *self.count(event, outcome) += 1;
         if outcome == Outcome::Conflict {
-            let (origin, counts, id) = (event.place, original.place, id.to_owned());
-            self.folded.conflicts.push(Conflict { origin, id, counts, is_news: true });
+            self.note_conflict(event, original, id);
         }
+    }
+
+    fn note_conflict(&mut self, event: &Sighting, original: &Sighting, id: &str) {
+        let (origin, counts, id) = (event.place, original.place, id.to_owned());
+        self.folded.conflicts.push(Conflict { origin, id, counts, is_news: true });
     }
 
     fn count(&mut self, event: &Sighting, outcome: Outcome) -> &mut i64 {
