@@ -44,7 +44,7 @@ fn a_stream_needs_a_key_and_its_numbers(cluster: Cluster) {
     meter.csv("UPDATE usage SET retries = DEFAULT WHERE id = 'c'");
     for null in [
         "INSERT INTO usage (id, n, retries) VALUES ('e', 1, NULL)",
-        "INSERT INTO usage (id, n, time) SELECT 'e', 1, NULL::timestamptz",
+        "INSERT INTO usage (id, n, retries) SELECT 'e', 1, NULL::numeric",
         "UPDATE usage SET retries = NULL",
     ] {
         meter.sql(null).run().exits(2, &["has a default, and so takes no null"]);

@@ -216,7 +216,7 @@ struct Writer<'s> {
     assigner: Assigner<'s>,
     /// The place of the time of arrival among the values, if a statement gives it.
     arrival: Option<usize>,
-    /// The places and the names of the values whose columns have defaults.
+    /// The places and the names of the values whose columns have a number as their default.
     defaulted: Vec<(usize, &'s String)>,
     zone: &'s TimeZone,
     /// The places and the types of the values that become instants by that zone, or texts of instants.
@@ -246,7 +246,7 @@ impl<'s> Writer<'s> {
             .map(|at| (at, wanted[at].1))
             .collect();
         let has_default = |(_, name): &(usize, &String)| {
-            schema.columns.find(name).is_ok_and(|column| column.default().is_some())
+            schema.columns.find(name).is_ok_and(|column| column.default_number().is_some())
         };
         let defaulted = names.iter().enumerate().filter(has_default).collect();
         let time = schema.columns.time().filter(|_| schema.plan.timing() == Timing::Arrival);

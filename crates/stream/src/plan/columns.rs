@@ -139,7 +139,8 @@ impl Column {
     }
 
     /// The same if it is a number.
-    pub(crate) fn default_number(&self) -> Option<&str> {
+    #[must_use]
+    pub fn default_number(&self) -> Option<&str> {
         self.default().filter(|default| *default != NOW)
     }
 

@@ -179,7 +179,7 @@ fn correction(change: &Change, schema: &StreamSchema) -> Result<Query, Error> {
             );
             return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
-        values.push(format!("({})", value.as_deref().or(own.default()).unwrap_or("NULL")));
+        values.push(format!("({})", value.as_deref().or(own.default_number()).unwrap_or("NULL")));
     }
     let [id, time, horizon, line] = hidden_of(alias);
     let order = others.as_ref().map(|_| format!(" ORDER BY {id}, {time}")).unwrap_or_default();

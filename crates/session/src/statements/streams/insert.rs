@@ -168,7 +168,7 @@ async fn as_copy(
 /// The columns by which a list of `VALUES` reads values of different types. None of them rounds a number.
 fn target_of(insert: &Insert, schema: &StreamSchema) -> Target {
     let column = |field: Field| {
-        let default = schema.columns.find(&field.name).ok().and_then(Column::default);
+        let default = schema.columns.find(&field.name).ok().and_then(Column::default_number);
         let mut column = StoredColumn::new(field.name, field.ty);
         column.declared = (!field.ty.is_number()).then_some(Declared::Type);
         column.constraints.default = default.map(str::to_owned);
