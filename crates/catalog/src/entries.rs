@@ -1,4 +1,6 @@
 //! The objects of a state, with what spares a commit a walk over all of them. Only the objects are stored and compared.
+//!
+//! Invariants: `bytes` is the sum over the objects, and `reserved` names those that have a reservation.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -8,6 +10,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::ObjectKind;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::checked::Checked;
 use crate::entry::{Entry, Reservation};
 
 /// Most changes that are remembered.
@@ -28,6 +31,13 @@ pub(crate) struct Entries {
 impl Entries {
     pub(crate) const fn bytes(&self) -> [usize; 2] {
         self.bytes
+    }
+
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let sum = |at: usize| self.all.values().map(|entry| bytes_of(entry)[at]).sum::<usize>();
+        ([sum(0), sum(1)] == self.bytes).ok_or("the bytes of the objects are miscounted")?;
+        let reserved = self.all.iter().filter_map(|(id, entry)| entry.reserved.map(|_| id));
+        reserved.eq(&self.reserved).ok_or("a reservation is not in the index")
     }
 
     /// Adds an object, unless it is there. An [update](Self::update) has to follow.

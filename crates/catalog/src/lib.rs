@@ -21,6 +21,7 @@
 mod adoption;
 mod batch;
 mod change;
+mod checked;
 mod entries;
 mod entry;
 mod founding;
@@ -49,6 +50,7 @@ mod writes;
 
 pub use adoption::Released;
 pub use change::{Change, Conflict, Table};
+pub use checked::Checked;
 pub use journal::Journal;
 pub use leases::Leases;
 pub use message::Lag;

@@ -1,5 +1,7 @@
 //! The log of one epoch, and the state that it gives. The crate `noraft` decides about terms and positions, and this
 //! file keeps the changes at these positions.
+//!
+//! Invariants: the applied position is in the log, and each command behind it has its change.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchSize, encoded_len};
 use crate::change::Change;
+use crate::checked::Checked;
 use crate::message::{Entry, Raft, Snapshot};
 use crate::state::State;
 use crate::terms::{self, Position, Terms};
@@ -86,6 +89,13 @@ impl Log {
             Self { raft, changes: BTreeMap::new(), applied: snapshot, terms, applied_bytes: 0 };
         log.keep(&places, entries);
         log
+    }
+
+    pub(crate) fn check_invariants(&self) -> Checked {
+        self.contains(self.applied.position).ok_or("an entry is applied that the log lacks")?;
+        let mut commands = self.unapplied().filter(|index| self.is_change(*index));
+        commands.all(|index| self.changes.contains_key(&index)).ok_or("a command has no change")?;
+        self.applied.state.check_invariants()
     }
 
     pub(crate) fn stored(&self) -> StoredLog {

@@ -1,4 +1,7 @@
 //! The [outbox](cortado_protocol::outbox) of one stream: the commits that the stream has not taken yet.
+//!
+//! Invariant: each pending commit begins where the one before it ends, and the last one ends at `status.end`. So the
+//! stream finds no gap.
 
 use std::collections::VecDeque;
 
@@ -6,6 +9,7 @@ use cortado_protocol::catalog::StreamEdit;
 use cortado_protocol::outbox::{Fence, OutboxStatus, Position, StoredEvents};
 use serde::{Deserialize, Serialize};
 
+use crate::checked::Checked;
 use crate::entry::Reservation;
 
 /// The commits that wait for a stream, and the place of the next one.
@@ -42,6 +46,12 @@ impl Pending {
 }
 
 impl StreamOutbox {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let next_starts = self.pending.iter().skip(1).map(|next| next.start).chain(self.status.end);
+        (self.pending.is_empty() || self.pending.iter().map(Pending::end).eq(next_starts))
+            .ok_or("the commits of an outbox have a gap")
+    }
+
     /// Whether the stream would count all of an edit.
     pub(crate) fn takes(&self, edit: &StreamEdit) -> bool {
         let OutboxStatus { end, is_open, fence, .. } = self.status;

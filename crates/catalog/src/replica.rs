@@ -11,6 +11,7 @@ use cortado_protocol::NodeId;
 use cortado_protocol::frame::{self, FrameError};
 
 use crate::change::Change;
+use crate::checked::Checked;
 use crate::founding::Founder;
 use crate::group::Group;
 use crate::journal::{self, Journal};
@@ -126,6 +127,14 @@ impl Replica {
     pub fn state(&self) -> Option<&State> {
         let group = self.group.as_ref().filter(|group| !group.has_diverged())?;
         Some(&group.log.applied().state)
+    }
+
+    /// Checks the invariants of the log and of the state, for the simulator and for tests.
+    ///
+    /// # Errors
+    /// The first one that is broken.
+    pub fn check_invariants(&self) -> Checked {
+        self.group.iter().try_for_each(|group| group.log.check_invariants())
     }
 
     /// Begins a change, or without one a read. The outcome is [`Output::Ready`].

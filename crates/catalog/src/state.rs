@@ -2,8 +2,14 @@
 //!
 //! Every change may be applied twice, and at any later time. So a node repeats a change until it hears the outcome,
 //! and reads the outcome from the state.
+//!
+//! Invariants:
+//! - `named`, `purged`, `forgotten` and `recovered` are versions that have been, and `decided` ascends by versions.
+//! - Each load has its table, and is no garbage.
+//! - No table lists a pending load among what queries read.
 
 mod encoding;
+mod invariants;
 mod loads;
 mod names;
 mod room;

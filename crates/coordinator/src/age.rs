@@ -1,8 +1,11 @@
 //! The age of the batches of an edge, from which follows which of them are still kept at a given
 //! time.
+//!
+//! Invariants: the runs ascend by their times, and `bytes` is the sum of theirs.
 
 use std::collections::VecDeque;
 
+use cortado_core::Checked;
 use cortado_stream::compaction::Sent;
 
 /// Consecutive batches that are kept equally long.
@@ -59,6 +62,18 @@ impl Age {
             Some(last) => last.batches += batches,
             None => self.floor += batches,
         }
+    }
+
+    /// The number behind the last batch.
+    pub(super) fn end(&self) -> u64 {
+        self.after(i64::MAX).0
+    }
+
+    pub(super) fn check_invariants(&self) -> Checked {
+        self.by_time()
+            .is_sorted_by(|a, b| a.0 < b.0)
+            .ok_or("a batch is older than an earlier one")?;
+        (self.after(i64::MAX).1.bytes == self.bytes).ok_or("the kept bytes are miscounted")
     }
 
     /// Bytes of the events that are kept.

@@ -1,8 +1,8 @@
 //! The table of the events that the core's router passes to the coordinator.
 
 use bytes::Bytes;
-use cortado_core::StreamMetrics;
 use cortado_core::coordinator::{Answer, Event, Facts, Next, Origin, Outbox, StreamCoordinator};
+use cortado_core::{Checked, StreamMetrics};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::peer::StreamNeeds;
 use cortado_protocol::rights::Caller;
@@ -193,6 +193,10 @@ impl StreamCoordinator for Streams {
 
     fn bytes(&self) -> usize {
         self.counted_bytes()
+    }
+
+    fn check_invariants(&self) -> Checked {
+        self.all.values().try_for_each(|stream| stream.state.check_invariants(&stream.plan))
     }
 
     fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics> {

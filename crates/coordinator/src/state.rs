@@ -1,5 +1,16 @@
 //! What a coordinator knows of a stream: the positions of its publishers, the batches of each
 //! window, and what was published. All of it can be read again from the ledgers.
+//!
+//! Four transitions change it: [`State::read`] takes batches of publishers, [`State::expect`] their seals,
+//! [`State::published`] a round of outputs, and `take_checkpoint` a retirement or a compaction.
+//!
+//! Invariants, which hold between any two inputs:
+//! - Each publisher that is sealed has a source, and none that is over.
+//! - Of a source, the batches below `age.floor` are retired or in parts, and those from there to `read` have an age.
+//! - A dirty window is in the index, is not retired, and has only batches that were read.
+//! - No batch is both in `dead` and in `lettered`, and no window of a batch both in `late_batches` and in `told_late`.
+//!   So a dead letter or a late event gets its row once.
+//! - A void round was read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,6 +36,7 @@ pub(crate) mod epochs;
 pub(super) mod errand;
 mod hold;
 mod index;
+mod invariants;
 mod keys;
 mod late;
 mod metrics;

@@ -89,6 +89,7 @@ pub mod testing;
 
 pub use cluster::placement::Members;
 pub use config::{Config, PlantedBug, StreamLimits};
+pub use cortado_catalog::Checked;
 pub use effect::{Effect, NotTaken, StateFile, Target};
 pub use facts::grants::Need;
 pub use input::Input;

@@ -252,6 +252,10 @@ impl StreamCoordinator for NoStreams {
         0
     }
 
+    fn check_invariants(&self) -> cortado_catalog::Checked {
+        Ok(())
+    }
+
     fn metrics(&self, _: &Facts) -> Vec<StreamMetrics> {
         Vec::new()
     }

@@ -110,6 +110,7 @@ impl Node {
     /// Takes an input. The peers have all that they are offered, and acknowledge at once.
     fn input(&mut self, input: Input) {
         self.core.handle(self.now, 1_700_000_000_000, input, &mut self.effects);
+        self.core.check_invariants().unwrap();
         let mut answers = Vec::new();
         for effect in self.effects.drain(..) {
             match effect {

@@ -511,15 +511,17 @@ impl World {
     }
 
     fn handle(&mut self, node: usize, input: Input) {
-        let (now, unix_ms) = (self.now, self.unix_ms(node));
+        let (now, unix_ms, id) = (self.now, self.unix_ms(node), self.nodes[node].id);
         let Some(process) = &mut self.nodes[node].process else { return };
         let mut effects = Vec::new();
         process.core.handle(now, unix_ms, input, &mut effects);
+        if let Err(broken) = process.core.check_invariants() {
+            self.violation.get_or_insert_with(|| format!("{id}: {broken}"));
+        }
         // The rows of a view fill a whole answer to their reader.
         let largest = if self.scenario.views.is_some() { LARGEST + (1 << 20) } else { LARGEST };
         for (queue, bytes, limit) in process.core.queues() {
             if bytes > limit + largest {
-                let id = self.nodes[node].id;
                 self.violation = Some(format!("{id}: {bytes} bytes in '{queue}', at most {limit}"));
             }
         }

@@ -240,7 +240,9 @@ impl Cluster {
         if replica.owes_promise() {
             replica.promise(&view, Released::default());
         }
-        for output in replica.advance(&view) {
+        let outputs = replica.advance(&view);
+        replica.check_invariants().unwrap();
+        for output in outputs {
             match output {
                 Output::Send(to, bytes) => {
                     self.send(node, to.to_string()[1..].parse().unwrap(), &bytes)

@@ -84,6 +84,7 @@ impl Node {
         let (mut inputs, mut effects, mut heard) = (VecDeque::from([input]), Vec::new(), None);
         while let Some(input) = inputs.pop_front() {
             self.core.handle(self.now, self.wall_ms().cast_unsigned(), input, &mut effects);
+            self.core.check_invariants().unwrap();
             for effect in effects.drain(..) {
                 match effect {
                     Effect::Append { ticket, bytes, .. } => {

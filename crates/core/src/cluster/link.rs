@@ -9,10 +9,14 @@
 //! A link only saves work and promises nothing: a component that needs an answer asks again (the
 //! end-to-end argument, Saltzer, Reed, Clark 1984). So a link may drop messages when its window is
 //! full. Outputs of slots wait for room instead, because they were expensive to compute.
+//!
+//! Invariants of each outbound link: the unacknowledged numbers ascend and are below `next`, and `bytes` and
+//! `later_bytes` are the sums of their queues.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use cortado_catalog::Checked;
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
 use cortado_protocol::stage::StageMessage;
@@ -102,6 +106,18 @@ impl Links {
     /// `reuse_numbers` is a planted fault: after a restart, numbers start from zero under the old boot.
     pub(crate) fn new(window: usize, waiting: usize, reuse_numbers: bool) -> Self {
         Self { window, waiting, reuse_numbers, ..Self::default() }
+    }
+
+    pub(crate) fn check_invariants(&self) -> Checked {
+        for link in self.outbound.values() {
+            let numbers = link.unacked.iter().map(|(number, _)| *number).chain([link.next]);
+            numbers.is_sorted_by(|a, b| a < b).ok_or("a link has used a number twice")?;
+            let unacked: usize = link.unacked.iter().map(|(_, frame)| frame.len()).sum();
+            let later: usize = link.later.iter().map(|(_, tail)| tail.len()).sum();
+            ((unacked, later) == (link.bytes, link.later_bytes))
+                .ok_or("the bytes of a link are miscounted")?;
+        }
+        Ok(())
     }
 
     /// Most unacknowledged bytes to any peer.

@@ -1,7 +1,7 @@
 //! How the router calls the coordinator of streams.
 
 use bytes::Bytes;
-use cortado_catalog::Change;
+use cortado_catalog::{Change, Checked};
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::JobEntry;
@@ -58,6 +58,12 @@ pub trait StreamCoordinator: Send {
 
     /// Bytes of memory that the streams took when they were last counted.
     fn bytes(&self) -> usize;
+
+    /// Checks the invariants of what it knows of each stream.
+    ///
+    /// # Errors
+    /// The first one that is broken.
+    fn check_invariants(&self) -> Checked;
 
     /// Metrics of the streams, except those whose earlier outputs are still being read.
     fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics>;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cortado_catalog::Checked;
 use cortado_protocol::client::{ClientResponse, RingView};
 use cortado_protocol::peer::{EdgeCoverage, Hello};
 use cortado_protocol::topology::{Copies, MemberMap, Tolerance};
@@ -167,6 +168,18 @@ impl Core {
             appends,
             link,
         ]
+    }
+
+    /// Checks the invariants that the modules' headers list. The simulator and the tests do so after each input; a
+    /// node does not, because it takes a walk over the state.
+    ///
+    /// # Errors
+    /// The first one that is broken.
+    pub fn check_invariants(&self) -> Checked {
+        self.links.check_invariants()?;
+        self.facts.ledger.check_invariants()?;
+        self.facts.catalog.check_invariants()?;
+        self.streams.check_invariants()
     }
 
     /// Bytes in queues that have a limit, by name, for tests: new batches that wait for the disk, and the

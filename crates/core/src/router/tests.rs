@@ -124,6 +124,7 @@ impl Bench {
     fn input(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.core.handle(self.now, 1_000_000, input, &mut effects);
+        self.core.check_invariants().unwrap();
         let mut plannings = Vec::new();
         for effect in effects {
             match effect {

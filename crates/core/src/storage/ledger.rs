@@ -3,12 +3,18 @@
 //!
 //! Batches stay separate records until their job is done. Merging them earlier would read and write every delta once
 //! more, and save little: the index is small, and all these records are dropped at the end.
+//!
+//! Invariants:
+//! - `index_bytes` is the sum of the jobs' last counts.
+//! - `fresh` and `fresh_bytes` count the `pending` appends that are new in the cluster.
+//! - No node waits for an entry of a job that is forgotten: it would never get an answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_catalog::Checked;
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::expiry::Forgotten;
 use cortado_protocol::job::JobEntry;
@@ -128,6 +134,17 @@ pub(crate) enum Restored {
 }
 
 impl Ledger {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let counted: usize = self.jobs.values().map(|held| held.counted).sum();
+        (counted == self.index_bytes).ok_or("the bytes of the index are miscounted")?;
+        let fresh = self.pending.values().filter(|append| !append.moved);
+        let (appends, bytes) = (fresh.clone().count(), fresh.map(|append| append.bytes).sum());
+        ((appends, bytes) == (self.fresh.values().sum(), self.fresh_bytes))
+            .ok_or("the appends under way are miscounted")?;
+        let is_in_vain = self.waiting.keys().any(|key| self.is_forgotten(key.job));
+        (!is_in_vain).ok_or("a node waits for an entry of a forgotten job")
+    }
+
     /// What is held of a job.
     pub(crate) fn job(&self, job: JobId) -> Option<&JobIndex> {
         self.jobs.get(&job)
