@@ -3,6 +3,7 @@
 //! Two coordinators may publish a window with the same revision. Coordinators and readers compare the revisions
 //! first, and then the cuts. If the winning row lacks batches, the window is published again.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,36 +16,24 @@ use super::State;
 use super::windows::PublishedIn;
 
 impl State {
-    /// Adds a published round.
+    /// Adds a published round. Its checkpoint counts at once; the rest only in the order of its edge.
     pub(crate) fn published(&mut self, now: Duration, plan: &StreamPlan, round: PublishedBatch) {
         let PublishedBatch { edge, numbers, mut batch } = round;
-        let (first, last, fence) = (*numbers.start(), *numbers.end(), Fence::of(&batch));
+        let (first, last) = numbers.into_inner();
         let is_rowless = batch.retired.is_some()
             || matches!(
                 batch.attachment,
                 Some(Attachment::Segment(_) | Attachment::Manifest { .. })
             );
-        if let Some(gone) = batch.retired.take() {
-            let before = self.gone_before();
-            self.take_checkpoint(now, plan, gone.into(), fence.map(Arc::new));
-            if self.gone_before() > before {
-                self.gone_late_times = std::mem::take(&mut batch.late_times);
-                self.views.take_checkpoint((edge, last), self.gone_before(), &batch);
-                self.views.take((edge, last), &batch);
-            }
-        }
+        self.take_checkpoint_of(now, plan, (edge, last), &mut batch);
         self.unfinished.remove(&(edge, first));
-        if self.is_over(edge) {
+        if !self.advance_output(edge, first..last + 1) {
             return;
         }
-        let read = self.outputs.entry(edge).or_default();
-        if *read != first {
-            return;
-        }
-        *read = last + 1;
         if is_rowless {
             self.rowless.entry(edge).or_default().insert_range(first, last + 1);
         }
+        // The checkpoint was made without this round, and has retired windows that the round revises.
         let is_void =
             self.fence.as_ref().is_some_and(|fence| fence.bars(edge, first, batch.oldest_ms));
         let rows = if is_void { 0 } else { batch.windows.len() as u64 };
@@ -55,20 +44,57 @@ impl State {
         }
         if is_void {
             self.void.entry(edge).or_insert(first);
-            return;
+        } else {
+            self.views.take((edge, last), &batch);
+            self.take_rows(plan, (edge, first), batch);
         }
-        self.views.take((edge, last), &batch);
+    }
+
+    /// Takes the checkpoint out of the round that ends at `place`, if it has one. An earlier one than that in force is
+    /// dropped.
+    fn take_checkpoint_of(
+        &mut self,
+        now: Duration,
+        plan: &StreamPlan,
+        place: (Edge, u64),
+        batch: &mut OutputBatch,
+    ) {
+        let (fence, before) = (Fence::of(batch), self.gone_before());
+        let Some(checkpoint) = batch.retired.take() else { return };
+        self.take_checkpoint(now, plan, checkpoint.into(), fence.map(Arc::new));
+        if self.gone_before() > before {
+            self.gone_late_times = std::mem::take(&mut batch.late_times);
+            self.views.take_checkpoint(place, self.gone_before(), batch);
+            self.views.take(place, batch);
+        }
+    }
+
+    /// Moves the position of an edge of outputs past a round; returns whether that was its next one.
+    fn advance_output(&mut self, edge: Edge, numbers: Range<u64>) -> bool {
+        if self.is_over(edge) {
+            return false;
+        }
+        let read = self.outputs.entry(edge).or_default();
+        let is_next = *read == numbers.start;
+        if is_next {
+            *read = numbers.end;
+        }
+        is_next
+    }
+
+    /// What the round that begins at `place` has rows for waits no longer: windows, late events and dead letters.
+    fn take_rows(&mut self, plan: &StreamPlan, place: (Edge, u64), batch: OutputBatch) {
         let OutputBatch { cut, mut windows, late, outputs, delivered, attachment, .. } = batch;
         self.take_delivered(&delivered);
         self.take_told(&late);
-        // The checkpoint contains the others.
+        // The checkpoint has the counts of retired windows.
         windows.retain(|window| !self.is_gone(plan, window.key));
-        let round =
-            PublishedIn { place: (edge, first), cut: Arc::new(cut), outputs: outputs.into() };
+        let round = PublishedIn { place, cut: Arc::new(cut), outputs: outputs.into() };
         for key in self.windows.take_round(&mut self.index, plan, windows, &round) {
             self.due.iter_mut().for_each(|(_, awaited)| _ = awaited.remove(&key));
         }
         self.included.join(&round.cut);
+        // A round with an attachment belongs to the views, and lacks the dead letters that mappers have made.
         if attachment.is_none() {
             self.lettered.join(&round.cut);
             self.dead.retain(|(edge, number), _| !self.lettered.has(*edge, *number));
