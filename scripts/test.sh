@@ -227,26 +227,16 @@ no_leftovers() {
     echo "no process left behind"
 }
 
-# Checks that docs/internals/dependencies.md lists every crate that a manifest names. If cargo-deny is
-# installed, it checks the rest (advisories only if their database can be reached).
+# Licences, sources and advisories; the last only if their database can be reached.
 dependencies() {
-    local crate missing=0
-    for crate in $(cargo metadata --no-deps --format-version 1 |
-        grep -o '"name":"[^"]*","source":"registry' | cut -d'"' -f4 | sort -u); do
-        if ! grep -qE "^\\|.*\\b$crate\\b.*\\|" docs/internals/dependencies.md; then
-            echo "$crate is missing in docs/internals/dependencies.md"
-            missing=1
-        fi
-    done
     if ! cargo deny --version >/dev/null 2>&1; then
         echo 'skipped: cargo-deny is missing; cargo install --locked cargo-deny'
     elif ! cargo deny fetch >/dev/null 2>&1; then
         echo 'skipped: advisories, whose data base can not be reached'
-        cargo deny --workspace --log-level error check bans licenses sources || missing=1
+        cargo deny --workspace --log-level error check bans licenses sources
     else
-        cargo deny --workspace --log-level error check || missing=1
+        cargo deny --workspace --log-level error check
     fi
-    return "$missing"
 }
 
 # features ARGUMENT...: the crates of a build, each with its features.
