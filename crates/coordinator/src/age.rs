@@ -57,7 +57,7 @@ impl Age {
     }
 
     /// Adds batches that do not count.
-    pub(super) fn pass(&mut self, batches: u64) {
+    pub(super) fn skip(&mut self, batches: u64) {
         match self.runs.back_mut() {
             Some(last) => last.batches += batches,
             None => self.floor += batches,
@@ -156,10 +156,10 @@ mod tests {
         age.retire(i64::MAX);
         age.add(100, i64::MAX, 1, held(1, 1));
         age.add(100, i64::MIN, 1, held(1, 1));
-        age.pass(2);
+        age.skip(2);
         assert_eq!((age.after(i64::MAX), age.bytes()), ((10, held(2, 2)), 200));
         age.retire(i64::MAX);
-        age.pass(1);
+        age.skip(1);
         assert_eq!(age.after(i64::MIN), (11, held(0, 0)));
     }
 }

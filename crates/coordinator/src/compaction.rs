@@ -47,9 +47,10 @@ fn sources(facts: &Facts, job: JobId, batches: &BatchSet) -> Option<Vec<Located>
 impl Stream {
     /// Begins the next step of a compaction, if one runs or is due; returns whether it does.
     pub(super) fn compact(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
-        let (gone, is_stopping) = (self.state.gone_before(), facts.jobs[job].stream().stopping);
+        let (in_force, is_stopping) =
+            (self.state.checkpoint_ballot(), facts.jobs[job].stream().stopping);
         let is_over = |compacting: &mut Box<Compacting>| {
-            compacting.checkpoint_ms != gone || compacting.failures >= FAILURES || is_stopping
+            compacting.checkpoint_ms != in_force || compacting.failures >= FAILURES || is_stopping
         };
         if self.state.compacting.take_if(is_over).is_some_and(|ended| ended.failures >= FAILURES) {
             self.compact_at = facts.now + RETRY_AFTER;

@@ -119,7 +119,7 @@ impl Stream {
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let delivery = &mut all[place];
-            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|gone| gone.past()) {
+            if let Some((past, floor)) = self.state.last_checkpoint().and_then(|last| last.past()) {
                 delivery.done.advance(past, floor, 0);
                 delivery.ahead.advance(past, floor, 0);
             }

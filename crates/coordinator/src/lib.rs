@@ -136,7 +136,7 @@ impl Streams {
         let _within = stream.span.clone().entered();
         stream.compare(facts, out, job);
         self.reads.refuse_events(out, job, || stream.comparison.doubt_of_batches(facts, job));
-        stream.state.expect(now, log.stream());
+        stream.state.take_publishers(now, log.stream());
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
@@ -552,8 +552,8 @@ impl Stream {
     /// Whether this node has read everything that was published before. Each revision includes all earlier
     /// ones, so revisions grow.
     fn is_settled_here(&self, facts: &Facts, job: JobId) -> bool {
-        let gone = facts.retention.floors(job).map(|floors| floors.before_ms);
-        let lacks_checkpoint = gone > self.state.gone_before();
+        let ballot = facts.retention.floors(job).map(|floors| floors.before_ms);
+        let lacks_checkpoint = ballot > self.state.checkpoint_ballot();
         facts.now >= self.since + SETTLE && self.state.has_caught_up() && !lacks_checkpoint
     }
 

@@ -115,7 +115,7 @@ impl Stream {
         Fence {
             taken: self.relay.stored(),
             retired_ms: self.state.retired_ms().map(|at| self.plan.last_end_by(at)),
-            checkpoint: self.state.gone_before(),
+            checkpoint: self.state.checkpoint_ballot(),
             schema_set: log.newest_set().unwrap_or(0),
             is_stopped: log.stopping || log.is_halted,
             ..Fence::default()

@@ -43,7 +43,7 @@ pub(super) fn published(facts: &Facts, job: JobId, state: &State) -> Option<Stre
 /// The place of the newest checkpoint, until it was read. Without it nothing behind the floors can be read.
 fn awaited_checkpoint(facts: &Facts, job: JobId, state: &State) -> Option<(Edge, u64)> {
     let floors = facts.retention.floors(job)?;
-    (state.gone_before() < Some(floors.before_ms)).then_some(floors.checkpoint)
+    (state.checkpoint_ballot() < Some(floors.before_ms)).then_some(floors.checkpoint)
 }
 
 /// The number behind the durable entries of an edge that follow each other from a number on.

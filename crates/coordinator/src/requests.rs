@@ -117,7 +117,7 @@ impl Streams {
             StreamRequest::Parts => {
                 let floors = facts.retention.floors(job).cloned();
                 let before_ms = floors.as_ref().map(|floors| floors.before_ms);
-                if state.is_some_and(|state| state.gone_before() != before_ms) {
+                if state.is_some_and(|state| state.checkpoint_ballot() != before_ms) {
                     return Err(ClientError::unavailable(
                         "the stream's newest checkpoint is on its way",
                     ));
@@ -287,7 +287,7 @@ pub(super) fn rows(
     let has_ended = facts.jobs.get(job).is_some_and(JobLog::is_done);
     let retired = facts.retention.floors(job).map(|floors| floors.before_ms);
     let lacks_checkpoint = facts.is_running_stream(job)
-        && retired > stream.and_then(|stream| stream.state.gone_before());
+        && retired > stream.and_then(|stream| stream.state.checkpoint_ballot());
     for (edge, index) in facts.ledger.edges(job, Edge::is_output) {
         let (read, floor) = (after.of(edge).0, index.floor());
         if read < floor && parts.is_none() {

@@ -1,4 +1,15 @@
 //! The coordinator's part of retention; the members' part is in `crates/core/src/streams/retention.rs`.
+//!
+//! A retirement can't be undone, so it takes these steps, in one *attempt* ([`Retiring`]):
+//! 1. The attempt gets a *ballot*, which is higher than any that this node knows.
+//! 2. A quorum promises to store no more rows of the windows that end by the ballot, and names the outputs that it holds.
+//! 3. The coordinator reads these outputs, so it knows the last revision of each such window.
+//! 4. If transactions write to the stream, the catalog is told to commit no events of these windows. The views are
+//!    flushed, and the rows of late events and dead letters are published.
+//! 5. It publishes the checkpoint.
+//!
+//! A ballot is a time, `before_ms`. With windows, it is also the time up to which they are retired. A stream with
+//! columns keeps the two apart (`retired_ms`), so its ballots may pass the ends of panes that are kept.
 
 use cortado_core::coordinator::{Facts, JobLog, Outbox, StreamLog};
 use cortado_protocol::peer::PeerMessage;
@@ -14,7 +25,7 @@ use super::stream::{Step, Stream, new_edge};
 use crate::outbox;
 
 impl Stream {
-    /// Continues the retirement of windows, if any are due; returns whether a step was taken.
+    /// Continues the retirement of windows, if any are due; returns whether it has written the checkpoint.
     pub(super) fn retire(
         &mut self,
         facts: &Facts,
@@ -23,7 +34,7 @@ impl Stream {
     ) -> bool {
         self.choose_retirement(facts, (job, log));
         let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
-        // A backfill or a statement may have opened since the attempt began. The promises name them all.
+        // A backfill or a statement may have opened since the attempt began. The promises list all open publishers.
         let is_held = self.retiring.as_ref().is_some_and(|own| {
             self.has_free_ballots()
                 && (self.is_held(facts, log.stream(), own.retired_ms)
@@ -35,18 +46,21 @@ impl Stream {
         }
         retiring.waits_for_views = false;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
+        // Step 2.
         if !retiring.asked.is_enough(facts) {
             let due = retiring.asked.due(facts).into_iter();
             let due_ms = retiring.due_ms;
             out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation, due_ms });
             return false;
         }
-        let lacks = retiring.lacks_entries(facts, job, &self.state);
-        let is_ready = !lacks && facts.retention.promised(job) <= Some(before_ms);
-        let is_ready = is_ready && self.fence_retirement(facts, out, job);
+        // Step 3. This node may have promised a higher ballot meanwhile.
+        let has_read = !retiring.lacks_entries(facts, job, &self.state)
+            && facts.retention.promised(job) <= Some(before_ms);
+        // Step 4.
+        let is_fenced = has_read && self.fence_retirement(facts, out, job);
         let Some(retiring) = &mut self.retiring else { return false };
-        retiring.waits_for_views = is_ready && self.state.manifest().is_some();
-        let is_ready = is_ready && has_views;
+        retiring.waits_for_views = is_fenced && self.state.manifest().is_some();
+        let is_ready = is_fenced && has_views;
         // Events that these windows do not include get their rows first.
         let retired_ms = retiring.retired_ms.max(self.state.retired_ms().unwrap_or(i64::MIN));
         retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, retired_ms);
@@ -55,47 +69,62 @@ impl Stream {
         }
         // A member that has not promised it may still open a publisher of an earlier generation.
         let generation = retiring.asked.is_complete(facts).then_some(generation);
+        self.write_checkpoint(facts, (job, log.stream()), (before_ms, retired_ms), generation);
+        true
+    }
+
+    /// Publishes the checkpoint with a ballot. It retires the windows that end by `retired_ms`, and commits the
+    /// compaction if that is complete. `generation` is the lowest one of new publishers, if all members have promised that.
+    fn write_checkpoint(
+        &mut self,
+        facts: &Facts,
+        (job, log): (JobId, &StreamLog),
+        (ballot, retired_ms): (i64, i64),
+        generation: Option<u32>,
+    ) {
         self.note_deliveries();
-        let mut left = self.state.checkpoint((log.stream(), &self.plan), retired_ms, generation);
-        left.before_ms = before_ms;
-        left.compacted.retired_ms =
-            Some(retired_ms).filter(|at| !self.retires_alike(*at, before_ms));
+        let mut checkpoint = self.state.next_checkpoint((log, &self.plan), retired_ms, generation);
+        checkpoint.before_ms = ballot;
+        checkpoint.compacted.retired_ms =
+            Some(retired_ms).filter(|at| !self.retires_alike(*at, ballot));
         if generation.is_some() {
-            let limit = Edge::past(left.cut.generation()).min(self.edge.past_before());
-            left.drop_outputs(limit, |edge| self.state.read_of(edge));
+            // All members have promised to leave their edges of outputs, so nobody writes the earlier ones any more.
+            let limit = Edge::past(checkpoint.cut.generation()).min(self.edge.past_before());
+            checkpoint.drop_outputs(limit, |edge| self.state.read_of(edge));
         }
         if let Some(done) =
             self.state.compacting.as_mut().filter(|compacting| compacting.is_complete)
         {
-            done.committed_ms = Some(before_ms);
+            done.committed_ms = Some(ballot);
         }
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
-        batch.retired = Some(Box::new(left));
+        batch.retired = Some(Box::new(checkpoint));
         Fence::raise(&mut batch, self.state.counted_outputs());
-        self.retire_views(log.stream(), &mut batch, facts.passed_ms());
+        self.retire_views(log, &mut batch, facts.passed_ms());
         self.attach_late_times(&mut batch);
         self.write_batch(facts, job, batch);
-        true
     }
 
     /// Ends an attempt that is done or was beaten, and begins one if windows are due. An unfinished retirement is
     /// completed first, even if another coordinator began it.
     fn choose_retirement(&mut self, facts: &Facts, (job, log): (JobId, &JobLog)) {
-        let (gone, mut promised) = (self.state.gone_before(), facts.retention.promised(job));
-        if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > gone) {
+        let (in_force, mut promised) =
+            (self.state.checkpoint_ballot(), facts.retention.promised(job));
+        if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > in_force)
+        {
             let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
             if !is_beaten || !retiring.asked.may_outbid(facts) {
                 return;
             }
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
         }
-        let doubted = gone.filter(|_| self.doubts_checkpoint(facts, job));
-        let unfinished = promised.filter(|_| promised > gone).or(doubted);
+        let doubted = in_force.filter(|_| self.doubts_checkpoint(facts, job));
+        let unfinished = promised.filter(|_| promised > in_force).or(doubted);
         let due =
             if unfinished.is_some() { None } else { self.due_retirement(facts, log.stream()) };
         let ballot = match (unfinished, due) {
             (Some(promised), _) => Some(promised.saturating_add(1)),
-            (None, Some(_)) => due.max(gone.map(|last| last.saturating_add(1))),
+            (None, Some(_)) => due.max(in_force.map(|last| last.saturating_add(1))),
             (None, None) if self.wants_checkpoint(log.stream()) => self.next_ballot(facts, job),
             (None, None) => None,
         };
@@ -117,8 +146,8 @@ impl Stream {
     /// Whether an open statement could still lose events to a retirement whose coordinator does not know it. Its session
     /// learns at the read barrier what is retired, so the barrier waits until all promises have their checkpoint.
     pub(super) fn may_retire_under_statement(&self, facts: &Facts, job: JobId) -> bool {
-        let (gone, promised) = (self.state.gone_before(), facts.retention.promised(job));
-        let next = gone.unwrap_or(Floors::NOTHING_RETIRED.start).saturating_add(1);
+        let (in_force, promised) = (self.state.checkpoint_ballot(), facts.retention.promised(job));
+        let next = in_force.unwrap_or(Floors::NOTHING_RETIRED.start).saturating_add(1);
         // No other ballot lies between the last checkpoint and this one.
         let only_compacts = self.retiring.as_ref().is_some_and(|own| {
             (Some(own.before_ms), own.before_ms, own.beaten_ms) == (promised, next, None)
@@ -127,7 +156,7 @@ impl Stream {
         let is_open = |publisher: &Publisher| {
             outbox::is_unfenced(facts, job, publisher.edge()) && !self.state.has_ended(publisher)
         };
-        promised > gone
+        promised > in_force
             && !only_compacts
             && self.state.publishers(facts.jobs[job].stream()).any(is_open)
     }
@@ -135,8 +164,9 @@ impl Stream {
     /// The time by which windows are retired now, if any are due.
     fn due_retirement(&mut self, facts: &Facts, log: &StreamLog) -> Option<i64> {
         // Followers begin again at any checkpoint, so they gain nothing by holding one that is written anyway.
-        let waits_for_followers = self.baseline_readers.hold(facts.now, self.state.gone_before())
-            && !self.wants_checkpoint(log);
+        let waits_for_followers =
+            self.baseline_readers.hold(facts.now, self.state.checkpoint_ballot())
+                && !self.wants_checkpoint(log);
         // A retirement would make the compaction void, so both share a checkpoint.
         if log.stopping
             || lacks_catalog(facts, log)
@@ -209,7 +239,7 @@ impl Stream {
     /// The time of a checkpoint that retires nothing more. There is none without a quorum, since a promise holds up the
     /// rows of views, or if the ballots have reached the end of a window that they must not pass.
     pub(super) fn next_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
-        let last = self.state.gone_before().max(facts.retention.promised(job));
+        let last = self.state.checkpoint_ballot().max(facts.retention.promised(job));
         let last = last.unwrap_or(Floors::NOTHING_RETIRED.start);
         let next = last.saturating_add(1);
         let retires_nothing = self.has_free_ballots() || self.retires_alike(last, next);

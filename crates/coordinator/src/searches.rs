@@ -32,7 +32,7 @@ impl Stream {
         job: JobId,
         reads: &mut Reads,
     ) {
-        let read = Held { ends: self.state.cut(), retired_ms: self.state.gone_before() };
+        let read = Held { ends: self.state.cut(), retired_ms: self.state.checkpoint_ballot() };
         let mut queries = std::mem::take(&mut self.queries);
         for query in queries.iter_mut() {
             let Kind::Search(probes, end) = &query.scope.kind else { continue };

@@ -46,7 +46,7 @@ fn obstacle(
         return Some("the publisher's last batches are on their way");
     }
     let has_begun = if plan.has_columns() { manifest.is_some() } else { state.has_caught_up() };
-    if !has_begun || state.gone_before() < held.retired_ms {
+    if !has_begun || state.checkpoint_ballot() < held.retired_ms {
         return Some("the stream's coordinator has just begun");
     }
     if matches!(query.scope.kind, Kind::Search(..)) {
@@ -184,7 +184,7 @@ impl Stream {
         let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
         Moment {
             cut: cut.clone(),
-            checkpoint: self.state.gone_before(),
+            checkpoint: self.state.checkpoint_ballot(),
             from_ms: snapshot.from_ms,
             counted,
         }
@@ -198,7 +198,8 @@ impl Stream {
         times: &Range<i64>,
     ) -> Option<Snapshot> {
         let moment = self.moments.get(snapshot).filter(|moment| {
-            moment.checkpoint == self.state.gone_before() && self.state.cut().contains(&moment.cut)
+            moment.checkpoint == self.state.checkpoint_ballot()
+                && self.state.cut().contains(&moment.cut)
         })?;
         let events = self.events_snapshot(log, &moment.cut, times, moment.from_ms);
         let counted = if self.plan.has_columns() {

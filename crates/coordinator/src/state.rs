@@ -1,16 +1,27 @@
 //! What a coordinator knows of a stream: the positions of its publishers, the batches of each
 //! window, and what was published. All of it can be read again from the ledgers.
 //!
-//! Four transitions change it: [`State::read`] takes batches of publishers, [`State::expect`] their seals,
-//! [`State::published`] a round of outputs, and `take_checkpoint` a retirement or a compaction.
+//! An *edge* is the numbered sequence of one writer: a publisher's batches of events, or a coordinator's outputs. A
+//! *cut* is a number of batches for each edge, and a *round* is what a coordinator publishes as of one cut, in one or
+//! more entries. A stream with a TOML plan publishes windows, of one *kind* for each length. A stream with columns has
+//! one kind, its *panes*, and folds them into views. A window is *dirty* while it needs a new revision. Old batches are
+//! compacted into *parts*.
+//!
+//! | transition | takes | file |
+//! |---|---|---|
+//! | `read` | the summaries of publishers' batches | this one |
+//! | `take_publishers` | their openings and seals | `publishers` |
+//! | `published` | a round of outputs | `published` |
+//! | `take_checkpoint` | a retirement or a compaction | `take_checkpoint` |
 //!
 //! Invariants, which hold between any two inputs:
-//! - Each publisher that is sealed has a source, and none that is over.
-//! - Of a source, the batches below `age.floor` are retired or in parts, and those from there to `read` have an age.
+//! - A sealed publisher has a source. One that is over has none.
+//! - Of a source, the batches below `age.floor` are retired or in parts, and each one from there to `read` has
+//!   the time at which it can be dropped.
 //! - A dirty window is in the index, is not retired, and has only batches that were read.
-//! - No batch is both in `dead` and in `lettered`, and no window of a batch both in `late_batches` and in `told_late`.
-//!   So a dead letter or a late event gets its row once.
-//! - A void round was read.
+//! - No batch is both in `dead` and in `dead_published`, and no window of a batch both in `late_batches` and in
+//!   `late_published`. So a dead letter or a late event gets its row once.
+//! - A round that the fence has made void lies below the position of its edge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,12 +52,15 @@ mod keys;
 mod late;
 mod metrics;
 mod near;
+mod next_checkpoint;
 mod panes;
 mod published;
+mod publishers;
 mod retirement;
 pub(super) mod rounds;
 mod source;
 mod sweep_pacer;
+mod take_checkpoint;
 pub(super) mod views;
 mod windows;
 
@@ -77,7 +91,7 @@ pub(super) struct State {
     /// What all outputs together include.
     included: Cut,
     /// The batches whose dead letters are published.
-    lettered: Cut,
+    dead_published: Cut,
     /// What is published of a stream with a TOML plan.
     pub(super) windows: Windows,
     /// What is published of a stream with columns.
@@ -95,8 +109,8 @@ pub(super) struct State {
     ages: BTreeMap<Edge, Age>,
     /// Sealed publishers whose seals were applied.
     sealed: BTreeSet<Edge>,
-    /// The checkpoint of the retired windows.
-    gone: Option<Arc<Checkpoint>>,
+    /// The checkpoint in force.
+    checkpoint: Option<Arc<Checkpoint>>,
     /// The compaction in progress.
     pub(super) compacting: Option<Box<compacting::Compacting>>,
     /// The entries of outputs with checkpoints and with the states of views. No part needs them.
@@ -108,10 +122,11 @@ pub(super) struct State {
     late: u64,
     /// Their times, and those of the late events that the checkpoint includes.
     late_times: LateTimes,
-    gone_late_times: LateTimes,
-    /// Batches with such events, with the starts of their windows; those with rows and those without.
+    checkpoint_late_times: LateTimes,
+    /// Batches with such events that have no rows yet.
     late_batches: BTreeMap<(Edge, u64), Late>,
-    told_late: BTreeSet<(Edge, u64, i64)>,
+    /// The batches and the starts of the windows whose late events have rows.
+    late_published: BTreeSet<(Edge, u64, i64)>,
     /// The batches that were read contain no later event.
     until_ms: i64,
     /// Window rows published.
@@ -144,21 +159,23 @@ impl State {
             }
             self.until_ms = self.until_ms.max(source.until_ms);
             for count in brief.windows {
-                if self.is_gone(plan, count.key) {
+                if self.is_retired(plan, count.key) {
                     self.came_late(plan, count, (edge, number), brief.bytes);
                     let batch = Coverage::range(number, number + 1);
-                    self.keep_behind(plan, count.key, [(edge, batch)]);
+                    self.keep_for_duplicates(plan, count.key, [(edge, batch)]);
                     continue;
                 }
                 let window = self.index.all.entry(count.key).or_default();
                 window.batches.entry(edge).or_default().insert(number);
                 window.valid += u64::from(count.events);
+                // Copies of its events in other windows may have changed what counts in this one.
                 let touched = self.windows.touched(count.key);
                 if window.is_dirty(touched) && !(drop_late && window.published.is_some()) {
                     self.index.dirty.insert(count.key);
                 }
             }
-            if (brief.dead > 0 || brief.letters_bytes > 0) && !self.lettered.has(edge, number) {
+            if (brief.dead > 0 || brief.letters_bytes > 0) && !self.dead_published.has(edge, number)
+            {
                 self.dead.insert((edge, number), brief.letters_bytes);
             }
         }
@@ -184,15 +201,16 @@ impl State {
         match read {
             Some(read) => read,
             None if self.is_over(edge) => NUMBERS,
-            None => self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge)),
+            None => self.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.cut.of(edge)),
         }
     }
 
     /// Whether a publisher or a coordinator has ended and nothing of it is kept. The job log may still contain it for a
     /// moment.
     pub(super) fn is_over(&self, edge: Edge) -> bool {
-        self.gone.as_ref().is_some_and(|gone| {
-            gone.cut.is_over(edge) || gone.past().is_some_and(|(past, _)| past.replaces(edge))
+        self.checkpoint.as_ref().is_some_and(|checkpoint| {
+            checkpoint.cut.is_over(edge)
+                || checkpoint.past().is_some_and(|(past, _)| past.replaces(edge))
         })
     }
 
@@ -255,7 +273,8 @@ impl State {
         now: Duration,
     ) -> Option<i64> {
         let (mut lowest, newest_ms) = (Some(i64::MAX), self.newest_ms(log));
-        let mut any = self.gone.as_ref().is_some_and(|gone| gone.over.publishers > 0);
+        let mut any =
+            self.checkpoint.as_ref().is_some_and(|checkpoint| checkpoint.over.publishers > 0);
         for publisher in self.publishers(log) {
             any = true;
             let source = self.sources.get(&publisher.edge());
@@ -269,52 +288,12 @@ impl State {
         lowest.filter(|_| any)
     }
 
-    /// Begins to wait for publishers of which nothing was read yet. A sealed publisher has ended once all
-    /// its batches that count were read.
-    pub(super) fn expect(&mut self, now: Duration, log: &StreamLog) {
-        let is_fresh = |edge: &Edge| !self.sealed.contains(edge) && !self.is_over(*edge);
-        let unread = |(edge, seal): (&Edge, &Seal)| {
-            let read = Coverage::range(0, self.read_of(*edge));
-            !read.and(&seal.void).is_empty()
-        };
-        // A batch was read that does not count: everything is read again, without it.
-        if log.seals.iter().filter(|(edge, _)| is_fresh(edge)).any(unread) {
-            let (fence, late_times) =
-                (self.fence.take(), std::mem::take(&mut self.gone_late_times));
-            *self =
-                self.gone.take().map_or_else(Self::default, |left| Self::resumed(now, left, fence));
-            self.gone_late_times = late_times;
-        }
-        let is_past =
-            |edge, number| self.gone.as_ref().is_some_and(|gone| gone.cut.has(edge, number));
-        let overruled = log.verdicts.keys().copied();
-        self.views.overruled = overruled
-            .filter(|(edge, number)| edge.is_publisher() && !is_past(*edge, *number))
-            .collect();
-        let known: Vec<_> = self.publishers(log).map(Publisher::edge).collect();
-        for edge in known {
-            self.sources.entry(edge).or_insert_with(|| Source::new(now));
-        }
-        for (edge, seal) in &log.seals {
-            if self.is_over(*edge) {
-                continue;
-            }
-            self.sealed.insert(*edge);
-            let source = self.sources.entry(*edge).or_insert_with(|| Source::new(now));
-            if seal.next(source.read) >= seal.end {
-                source.age.pass(seal.end.saturating_sub(source.read));
-                source.read = source.read.max(seal.end);
-                source.ended = true;
-            }
-        }
-    }
-
     /// Whether the last revision of some window lacks batches of a publisher, or late batches of the
     /// publisher still decide what counts in other windows.
     pub(super) fn has_unpublished(&self, edge: Edge) -> bool {
         let open = self.index.dirty.iter().filter_map(|key| self.index.all.get(key));
         !self.late_of(edge).is_empty()
-            || !self.untold_of(edge).is_empty()
+            || !self.late_without_rows(edge).is_empty()
             || open.into_iter().any(|window| !window.unpublished(edge).is_empty())
     }
 
@@ -322,7 +301,7 @@ impl State {
     /// includes.
     pub(super) fn unpublished(&self, edge: Edge) -> Coverage {
         let (mut published, mut open) = (Coverage::default(), self.late_of(edge));
-        open.union(&self.untold_of(edge));
+        open.union(&self.late_without_rows(edge));
         for window in self.index.all.values() {
             let Some(batches) = window.batches.get(&edge) else { continue };
             let unpublished = window.unpublished(edge);
@@ -334,8 +313,8 @@ impl State {
 
     /// The batches that were read.
     pub(super) fn cut(&self) -> Cut {
-        let gone = self.gone.as_ref().map(|gone| &gone.cut);
-        let (generation, over) = gone.map_or((0, 0), |cut| (cut.generation(), cut.over()));
+        let settled = self.checkpoint.as_ref().map(|checkpoint| &checkpoint.cut);
+        let (generation, over) = settled.map_or((0, 0), |cut| (cut.generation(), cut.over()));
         Cut::new(generation, over, self.sources.iter().map(|(edge, source)| (*edge, source.read)))
     }
 
@@ -376,13 +355,13 @@ impl State {
     /// plan's first kind are counted.
     pub(super) fn counts(&self) -> EventCounts {
         let mut counts = EventCounts { retired: self.late, ..EventCounts::default() };
-        if let Some(gone) = &self.gone {
-            counts.counted += gone.counted;
-            counts.duplicates += gone.duplicates;
-            counts.dead += gone.conflicts;
-            counts.retired += gone.late;
-            counts.received += gone.over.received;
-            counts.dead += gone.over.dead;
+        if let Some(checkpoint) = &self.checkpoint {
+            counts.counted += checkpoint.counted;
+            counts.duplicates += checkpoint.duplicates;
+            counts.dead += checkpoint.conflicts;
+            counts.retired += checkpoint.late;
+            counts.received += checkpoint.over.received;
+            counts.dead += checkpoint.over.dead;
         }
         for source in self.sources.values() {
             counts.received += source.received;
@@ -406,8 +385,8 @@ impl State {
             window.published.is_some() && plan.end_of(**key) <= closed_ms
         };
         let published = self.index.all.iter().filter(is_closed).count() as u64;
-        let gone = self.gone.as_ref().map_or(0, |gone| gone.windows);
-        (self.index.all.len() as u64 - published, published + gone)
+        let retired = self.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.windows);
+        (self.index.all.len() as u64 - published, published + retired)
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn live_status(
     let unlettered = status.publishers.iter().filter_map(|source| {
         let edge = source.publisher.edge();
         let end = source.sealed.as_ref().map_or(source.prefix, |seal| seal.end);
-        Some((edge, stream.state.lettered_of(edge))).filter(|(_, first)| *first < end)
+        Some((edge, stream.state.dead_published_of(edge))).filter(|(_, first)| *first < end)
     });
     let lateness = Some(Lateness {
         hold,

@@ -313,7 +313,7 @@ fn seal_while_a_window_is_retired(step: usize) -> Option<JobEntry> {
         if at == step {
             let stream = &bench.streams.all[&job];
             let log = bench.facts.jobs.get(job).unwrap().stream();
-            let left = stream.state.checkpoint((log, &stream.plan), 1_000, Some(0));
+            let left = stream.state.next_checkpoint((log, &stream.plan), 1_000, Some(0));
             publish(&mut bench, 1, OutputBatch { retired: Some(Box::new(left)), ..batch() });
         }
     }

@@ -223,7 +223,7 @@ impl Planner<'_> {
             text: letters.text.clone(),
         };
         Compacting {
-            checkpoint_ms: state.gone_before(),
+            checkpoint_ms: state.checkpoint_ballot(),
             digests: compacted.digests.clone(),
             cut: self.cut.clone(),
             views: views.copied().collect(),

@@ -58,7 +58,7 @@ impl Streams {
         match (facts.jobs.get(job).and_then(|log| log.stream().views.get(view)), next) {
             (Some(_), Some((shard, baseline))) => {
                 if let Some(stream) = self.all.get_mut(&job) {
-                    stream.baseline_readers.note(facts.now, stream.state.gone_before());
+                    stream.baseline_readers.note(facts.now, stream.state.checkpoint_ballot());
                 }
                 let (coordinator, work) = (
                     facts.config.node,

@@ -39,7 +39,8 @@ pub(super) fn answer(
     let image = ends
         .and_then(|ends| listing.image(ends, stream))
         .ok_or_else(|| ClientError::unavailable(unread))?;
-    let saved = stream.and_then(|stream| stream.state.views.saved_at(stream.state.gone_before()));
+    let saved =
+        stream.and_then(|stream| stream.state.views.saved_at(stream.state.checkpoint_ballot()));
     let manifests = saved.into_iter().chain(listing.floors.map(|floors| floors.checkpoint));
     let manifests: Option<_> =
         manifests.map(|(edge, number)| facts.located_at(job, edge, number)).collect();
@@ -72,7 +73,7 @@ impl Listing<'_> {
         let log = facts.jobs[job].stream();
         let is_closed = stream.is_settled_here(facts, job)
             && self.has_outputs(stream)
-            && stream.state.gone_before() == floors.map(|floors| floors.before_ms)
+            && stream.state.checkpoint_ballot() == floors.map(|floors| floors.before_ms)
             && !stream.state.is_torn(&cut)
             && !stream.ending.is_marked
             && log.seals.iter().all(|(edge, seal)| cut.of(*edge) >= seal.end)

@@ -19,14 +19,14 @@ impl State {
     /// The parts.
     pub(crate) fn compacted(&self) -> &Compacted {
         static NONE: LazyLock<Compacted> = LazyLock::new(Compacted::default);
-        self.gone.as_ref().map_or(&NONE, |gone| &gone.compacted)
+        self.checkpoint.as_ref().map_or(&NONE, |checkpoint| &checkpoint.compacted)
     }
 
     /// The compaction that follows from the checkpoint in force.
     pub(crate) fn compacting(&self) -> Option<&Compacting> {
         self.compacting
             .as_deref()
-            .filter(|compacting| compacting.checkpoint_ms == self.gone_before())
+            .filter(|compacting| compacting.checkpoint_ms == self.checkpoint_ballot())
     }
 
     /// The same, if the next checkpoint commits it.
@@ -69,7 +69,9 @@ impl State {
 
     /// Whether the rows that views have published are all there, in the log or in parts.
     pub(crate) fn has_all_rows(&self) -> bool {
-        self.gone.is_some() && self.retired_ms().is_none() && self.compacted().erased.is_empty()
+        self.checkpoint.is_some()
+            && self.retired_ms().is_none()
+            && self.compacted().erased.is_empty()
     }
 
     /// The ages of a publisher's batches after the next checkpoint has committed its compaction, and what they lose by that.
@@ -128,19 +130,20 @@ impl State {
     }
 
     /// Lets the batches go that a checkpoint has in parts. Returns `false` if this coordinator does not know what they had.
-    pub(super) fn take_parts(&mut self, plan: &StreamPlan, left: &Checkpoint) -> bool {
+    pub(super) fn take_parts(&mut self, plan: &StreamPlan, checkpoint: &Checkpoint) -> bool {
         let is_own = self
             .complete_compaction()
-            .is_some_and(|done| done.committed_ms == Some(left.before_ms));
-        let kept_ms = left.retired_ms().saturating_sub(plan.reach_ms());
+            .is_some_and(|done| done.committed_ms == Some(checkpoint.before_ms));
+        let kept_ms = checkpoint.retired_ms().saturating_sub(plan.reach_ms());
         let ages = self.sources.iter().map(|(edge, source)| {
             let age = &source.age;
             (*edge, if is_own { self.compacted_age(*edge, age).0 } else { age.clone() })
         });
         let ages = BTreeMap::from_iter(ages);
         // A publisher that leaves has nothing left.
-        let floors =
-            BTreeMap::from_iter(left.sources.iter().map(|source| (source.edge, source.floor)));
+        let floors = BTreeMap::from_iter(
+            checkpoint.sources.iter().map(|source| (source.edge, source.floor)),
+        );
         let floor_of =
             |edge: &Edge| floors.get(edge).copied().unwrap_or_else(|| self.read_of(*edge));
         if ages.iter().any(|(edge, age)| age.after(kept_ms).0 != floor_of(edge)) {
@@ -151,7 +154,7 @@ impl State {
                 numbers.minus(&Coverage::range(0, ages.get(edge).map_or(0, |age| age.floor)));
             !numbers.is_empty()
         };
-        let cut = Arc::new(left.cut.clone());
+        let cut = Arc::new(checkpoint.cut.clone());
         for (key, window) in &mut self.index.all {
             window.batches.retain(trim);
             if plan.has_columns() && !self.index.dirty.contains(key) {

@@ -23,7 +23,7 @@ impl State {
     /// Those of the checkpoint in force.
     pub(crate) fn epochs(&self) -> &Epochs {
         static FIRST: LazyLock<Epochs> = LazyLock::new(Epochs::default);
-        self.gone.as_ref().map_or(&FIRST, |gone| &gone.epochs)
+        self.checkpoint.as_ref().map_or(&FIRST, |checkpoint| &checkpoint.epochs)
     }
 
     /// The epochs as of the next checkpoint, which retires the windows that end by a time.

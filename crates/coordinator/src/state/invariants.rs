@@ -25,23 +25,25 @@ impl State {
     fn check_windows(&self, plan: &StreamPlan) -> Checked {
         for key in &self.index.dirty {
             let window = self.index.all.get(key).ok_or("a dirty window is not in the index")?;
-            (!self.is_gone(plan, *key)).ok_or("a retired window is dirty")?;
+            (!self.is_retired(plan, *key)).ok_or("a retired window is dirty")?;
             let mut batches = window.batches.iter();
             batches
                 .all(|(edge, numbers)| numbers.end() <= self.read_of(*edge))
                 .ok_or("a window has a batch that was not read")?;
         }
         for ((edge, number), late) in &self.late_batches {
-            let is_told = |start_ms: &i64| self.told_late.contains(&(*edge, *number, *start_ms));
-            (!late.windows.is_empty() && !late.windows.keys().any(is_told))
+            let has_row =
+                |start_ms: &i64| self.late_published.contains(&(*edge, *number, *start_ms));
+            (!late.windows.is_empty() && !late.windows.keys().any(has_row))
                 .ok_or("late events wait for rows that they have")?;
         }
         Ok(())
     }
 
     fn check_outputs(&self) -> Checked {
-        let is_lettered = self.dead.keys().any(|(edge, number)| self.lettered.has(*edge, *number));
-        (!is_lettered).ok_or("dead letters wait for rows that they have")?;
+        let has_rows =
+            self.dead.keys().any(|(edge, number)| self.dead_published.has(*edge, *number));
+        (!has_rows).ok_or("dead letters wait for rows that they have")?;
         let mut void = self.void.iter();
         void.all(|(edge, first)| self.outputs.get(edge).is_some_and(|read| first < read))
             .ok_or("a round is void that was not read")?;

@@ -14,11 +14,13 @@ const BYTES_PER_ROUND: u64 = 1 << 20;
 impl State {
     /// The times of all events that came too late.
     pub(crate) fn late_times(&self, plan: &StreamPlan) -> LateTimes {
-        let mut all = self.gone_late_times.clone();
+        let mut all = self.checkpoint_late_times.clone();
         // A checkpoint of release 0.1 has only their number.
-        if let Some(gone) = self.gone.as_ref().filter(|gone| gone.late > all.events()) {
-            let times = i64::MIN..plan.last_end_by(gone.retired_ms());
-            all.add(LateSpan { times, events: gone.late - all.events() });
+        if let Some(checkpoint) =
+            self.checkpoint.as_ref().filter(|checkpoint| checkpoint.late > all.events())
+        {
+            let times = i64::MIN..plan.last_end_by(checkpoint.retired_ms());
+            all.add(LateSpan { times, events: checkpoint.late - all.events() });
         }
         self.late_times.spans().iter().for_each(|span| all.add(span.clone()));
         all
@@ -37,7 +39,7 @@ impl State {
         (start_ms, events): (i64, Option<u64>),
         bytes: u64,
     ) {
-        if !self.told_late.contains(&(edge, number, start_ms)) {
+        if !self.late_published.contains(&(edge, number, start_ms)) {
             let late = self.late_batches.entry((edge, number)).or_default();
             late.windows.entry(start_ms).or_insert(events);
             late.bytes = bytes;
@@ -89,10 +91,10 @@ impl State {
     }
 
     /// Rows of late events were published.
-    pub(super) fn take_told(&mut self, told: &[(Edge, LateBatch)]) {
-        for (edge, LateBatch { number, windows }) in told {
+    pub(super) fn take_late_rows(&mut self, published: &[(Edge, LateBatch)]) {
+        for (edge, LateBatch { number, windows }) in published {
             let place = (*edge, *number);
-            self.told_late.extend(windows.iter().map(|start_ms| (*edge, *number, *start_ms)));
+            self.late_published.extend(windows.iter().map(|start_ms| (*edge, *number, *start_ms)));
             let Some(late) = self.late_batches.get_mut(&place) else { continue };
             late.windows.retain(|start_ms, _| !windows.contains(start_ms));
             if late.windows.is_empty() {
@@ -102,7 +104,7 @@ impl State {
     }
 
     /// The batches of a publisher with late events without rows.
-    pub(super) fn untold_of(&self, edge: Edge) -> Coverage {
+    pub(super) fn late_without_rows(&self, edge: Edge) -> Coverage {
         let of_edge = self.late_batches.range((edge, 0)..=(edge, u64::MAX));
         of_edge.map(|((_, number), _)| *number).collect()
     }

@@ -31,13 +31,14 @@ impl State {
     /// Estimated bytes of memory that the state takes.
     pub(crate) fn bytes(&self) -> usize {
         let windows = self.index.all.values().map(Window::bytes).sum::<usize>();
-        let gone = self.gone.iter().flat_map(|gone| &gone.spans).flat_map(|span| &span.paths);
-        let gone = gone.map(|(path, _)| path.len() + SUM_BYTES).sum::<usize>();
-        let late = (self.late_batches.len() + self.told_late.len()) * EDGE_BYTES;
+        let spans = self.checkpoint.iter().flat_map(|checkpoint| &checkpoint.spans);
+        let sums = spans.flat_map(|span| &span.paths).map(|(path, _)| path.len() + SUM_BYTES);
+        let retired = sums.sum::<usize>();
+        let late = (self.late_batches.len() + self.late_published.len()) * EDGE_BYTES;
         let views = self.manifest().map_or(0, |manifest| manifest.resident_bytes() as usize);
         let sources = self.sources.len() * SOURCE_BYTES;
         let parts = self.compacted().parts.len() * EDGE_BYTES;
-        windows + gone + late + views + self.windows.bytes() + sources + parts
+        windows + retired + late + views + self.windows.bytes() + sources + parts
     }
 
     /// Dead letters by class of their reasons, with all classes. Conflicts are a class of their own. A
@@ -45,10 +46,10 @@ impl State {
     pub(crate) fn dead_by_reason(&self) -> BTreeMap<&'static str, u64> {
         let letters = |reason: &Reason| self.reasons.get(reason).copied().unwrap_or_default();
         let mut all: BTreeMap<_, _> = Reason::ALL.iter().map(|r| (r.name(), letters(r))).collect();
-        let gone = self.gone.as_ref().map_or(0, |gone| gone.conflicts);
+        let retired = self.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.conflicts);
         let first_kind = self.index.all.range(..(1, i64::MIN));
         let published = first_kind.filter_map(|(_, window)| window.published.as_ref());
-        let conflicts = gone + published.map(|published| published.conflicts).sum::<u64>();
+        let conflicts = retired + published.map(|published| published.conflicts).sum::<u64>();
         let known = conflicts + self.reasons.values().sum::<u64>();
         all.insert("conflict", conflicts);
         all.insert("retired", self.counts().dead.saturating_sub(known));

@@ -75,7 +75,7 @@ impl State {
     /// Batches of a publisher that came too late for retired windows, and still decide what counts in
     /// others.
     pub(super) fn late_of(&self, edge: Edge) -> Coverage {
-        let settled = self.gone.as_ref().map_or(0, |gone| gone.cut.of(edge));
+        let settled = self.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.cut.of(edge));
         let mut late = Coverage::default();
         for batches in self.index.behind.values().filter_map(|batches| batches.get(&edge)) {
             late.union(batches);
@@ -84,14 +84,14 @@ impl State {
     }
 
     /// Keeps the batches of a retired window that still decide what counts in later ones.
-    pub(super) fn keep_behind(
+    pub(super) fn keep_for_duplicates(
         &mut self,
         plan: &StreamPlan,
         (kind, start_ms): WindowKey,
         batches: impl IntoIterator<Item = (Edge, Coverage)>,
     ) {
-        let Some(gone) = self.gone.as_ref() else { return };
-        let kept_ms = gone.retired_ms().saturating_sub(plan.reach_ms());
+        let Some(checkpoint) = self.checkpoint.as_ref() else { return };
+        let kept_ms = checkpoint.retired_ms().saturating_sub(plan.reach_ms());
         if kind == 0 && plan.end_of((kind, start_ms)) > kept_ms {
             let known = self.index.behind.entry(start_ms).or_default();
             for (edge, numbers) in batches {

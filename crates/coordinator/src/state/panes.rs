@@ -28,7 +28,7 @@ impl State {
         if self.views.live.is_some() {
             return Ok(self.views.live.take());
         }
-        let latest = self.views.latest(self.gone_before())?;
+        let latest = self.views.latest(self.checkpoint_ballot())?;
         let Some(manifest) = latest.filter(|manifest| self.cut().contains(&manifest.cut)) else {
             return Ok(None);
         };

@@ -59,12 +59,12 @@ impl State {
         place: (Edge, u64),
         batch: &mut OutputBatch,
     ) {
-        let (fence, before) = (Fence::of(batch), self.gone_before());
+        let (fence, before) = (Fence::of(batch), self.checkpoint_ballot());
         let Some(checkpoint) = batch.retired.take() else { return };
         self.take_checkpoint(now, plan, checkpoint.into(), fence.map(Arc::new));
-        if self.gone_before() > before {
-            self.gone_late_times = std::mem::take(&mut batch.late_times);
-            self.views.take_checkpoint(place, self.gone_before(), batch);
+        if self.checkpoint_ballot() > before {
+            self.checkpoint_late_times = std::mem::take(&mut batch.late_times);
+            self.views.take_checkpoint(place, self.checkpoint_ballot(), batch);
             self.views.take(place, batch);
         }
     }
@@ -86,18 +86,18 @@ impl State {
     fn take_rows(&mut self, plan: &StreamPlan, place: (Edge, u64), batch: OutputBatch) {
         let OutputBatch { cut, mut windows, late, outputs, delivered, attachment, .. } = batch;
         self.take_delivered(&delivered);
-        self.take_told(&late);
+        self.take_late_rows(&late);
         // The checkpoint has the counts of retired windows.
-        windows.retain(|window| !self.is_gone(plan, window.key));
+        windows.retain(|window| !self.is_retired(plan, window.key));
         let round = PublishedIn { place, cut: Arc::new(cut), outputs: outputs.into() };
         for key in self.windows.take_round(&mut self.index, plan, windows, &round) {
             self.due.iter_mut().for_each(|(_, awaited)| _ = awaited.remove(&key));
         }
         self.included.join(&round.cut);
-        // A round with an attachment belongs to the views, and lacks the dead letters that mappers have made.
+        // The rounds of views have attachments. The dead letters of invalid events go in the other rounds.
         if attachment.is_none() {
-            self.lettered.join(&round.cut);
-            self.dead.retain(|(edge, number), _| !self.lettered.has(*edge, *number));
+            self.dead_published.join(&round.cut);
+            self.dead.retain(|(edge, number), _| !self.dead_published.has(*edge, *number));
         }
     }
 
@@ -126,7 +126,7 @@ impl State {
         self.void.contains_key(&edge)
     }
 
-    /// The number of output batches of each edge that were read and count. None counts behind a void round, so its
+    /// The number of output batches of each edge that were read and count. None counts after a void round, so its
     /// coordinator goes on with another edge.
     pub(crate) fn counted_outputs(&self) -> Vec<(Edge, u64)> {
         let counted = |(edge, read): (&Edge, &u64)| (*edge, *self.void.get(edge).unwrap_or(read));

@@ -79,7 +79,7 @@ impl State {
     }
 
     /// The batches of a publisher whose invalid events all have their rows: a prefix.
-    pub(crate) fn lettered_of(&self, edge: Edge) -> u64 {
+    pub(crate) fn dead_published_of(&self, edge: Edge) -> u64 {
         let first = self.dead.range((edge, 0)..=(edge, u64::MAX)).next();
         first.map_or_else(|| self.read_of(edge), |((_, number), _)| *number)
     }

@@ -73,7 +73,7 @@ fn a_window_waits_for_the_slowest_publisher_that_is_not_silent() {
     let (a, b) = (publisher("a", false), publisher("b", false));
     let (log, plan) = (log(&[a.clone(), b.clone()]), plan());
     let mut state = State::default();
-    state.expect(seconds(0), &log);
+    state.take_publishers(seconds(0), &log);
     state.read((seconds(1), false), &plan, vec![brief(&a, 0, 0, 60_000)], None);
     assert_eq!(state.watermark(&log, &plan, seconds(1)), None, "b has sent nothing");
     state.read((seconds(2), false), &plan, vec![brief(&b, 0, 0, 6_000)], None);
@@ -90,7 +90,7 @@ fn backfills_and_ended_publishers_hold_no_window_back() {
     let (a, b) = (publisher("a", false), publisher("b", true));
     let (log, plan) = (log(&[a.clone(), b.clone()]), plan());
     let mut state = State::default();
-    state.expect(seconds(0), &log);
+    state.take_publishers(seconds(0), &log);
     state.read(
         (seconds(1), false),
         &plan,
@@ -259,7 +259,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     assert_eq!(before_ms, 11_000);
     let frozen = state.next_round(&plan, Some(19_000), Some(before_ms)).unwrap();
     assert!(frozen.wanted.windows.is_empty(), "only a dead letter can be published");
-    let left = state.checkpoint((&log, &plan), before_ms, Some(0));
+    let left = state.next_checkpoint((&log, &plan), before_ms, Some(0));
     assert_eq!((left.windows, left.counted, left.late), (11, 110, 10));
     let paths = vec![("0\u{1f}norte".to_owned(), 110)];
     assert_eq!(left.spans, [GoneSpan { key: (0, 0), windows: 11, paths }]);
@@ -316,12 +316,12 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     let [gone, quiet, live] = &publishers;
     let log = log(&publishers);
     let mut state = State::default();
-    state.expect(seconds(1), &log);
+    state.take_publishers(seconds(1), &log);
     let end = Brief { last: true, ..brief(gone, 1, 0, i64::MAX) };
     state.read((seconds(1), false), &plan, vec![brief(gone, 0, 0, 0), end], None);
     let mut outputs = 0;
     let mut retire = |state: &mut State, before_ms| {
-        let left = state.checkpoint((&log, &plan), before_ms, Some(state.next_generation()));
+        let left = state.next_checkpoint((&log, &plan), before_ms, Some(state.next_generation()));
         let mut batch = OutputBatch::new(state.cut(), state.until_ms());
         batch.retired = Some(Box::new(left.clone()));
         let place = (Edge::output("n".parse().unwrap(), 1), outputs);
@@ -341,7 +341,7 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
     let floors = second.floors((live.edge(), 0));
     assert!(floors.is_over(gone.edge()) && !floors.is_over(quiet.edge()));
     // The job log names it a moment longer.
-    state.expect(seconds(2), &log);
+    state.take_publishers(seconds(2), &log);
     state.read((seconds(2), false), &plan, vec![brief(gone, 0, 0, 0)], None);
     assert!(state.cut().contains(&before) && state.cut().batches() == before.batches());
     assert_eq!((state.counts(), state.publishers(&log).count()), (counts, 2));
@@ -350,7 +350,7 @@ fn publishers_that_have_ended_leave_two_checkpoints_later_and_their_counts_stay(
         Some((1, 2))
     );
     let mut other = State::resumed(seconds(2), second.into(), None);
-    other.expect(seconds(2), &log);
+    other.take_publishers(seconds(2), &log);
     assert_eq!(other.cut().over(), 2);
     assert!(other.is_over(gone.edge()) && other.has_ended(gone) && !other.has_ended(quiet));
 }
@@ -463,16 +463,16 @@ fn a_sealed_publisher_has_ended_once_what_counts_of_it_was_read() {
     let (a, plan) = (publisher("a", false), short_plan());
     let mut log = log(std::slice::from_ref(&a));
     let mut state = State::default();
-    state.expect(seconds(0), &log);
+    state.take_publishers(seconds(0), &log);
     let briefs = [0, 3, 5].map(|number| brief(&a, number, 0, number as i64 * 1_000)).to_vec();
     state.read((seconds(1), false), &plan, briefs.clone(), Some(&log.seals));
     assert_eq!((state.read_of(a.edge()), state.have_ended(&log)), (1, false), "1 is missing");
     let void = Coverage::range(1, 3);
     log.seals.insert(a.edge(), Seal { end: 4, void });
-    state.expect(seconds(2), &log);
+    state.take_publishers(seconds(2), &log);
     assert!(!state.have_ended(&log), "3 counts, and was not read");
     state.read((seconds(2), false), &plan, briefs[1..2].to_vec(), Some(&log.seals));
-    state.expect(seconds(2), &log);
+    state.take_publishers(seconds(2), &log);
     assert!(state.have_ended(&log));
     assert_eq!((state.read_of(a.edge()), state.counts().received), (4, 20));
     assert_eq!(state.cut().of(a.edge()), 4);
@@ -483,7 +483,7 @@ fn the_newest_rows_begin_where_the_newest_windows_were_published_last() {
     let a = publisher("a", false);
     let (log, plan) = (log(std::slice::from_ref(&a)), plan());
     let mut state = State::default();
-    state.expect(seconds(0), &log);
+    state.take_publishers(seconds(0), &log);
     let edge = Edge::output("n".parse().unwrap(), 1);
     for (number, start_ms) in [(0, 0), (1, 5_000), (2, 10_000), (3, 0)] {
         let briefs = vec![brief(&a, number, start_ms, 60_000)];
@@ -628,7 +628,7 @@ fn a_backfill_holds_retirement_across_a_seal_until_it_ends_or_is_silent_for_an_h
     let (mut log, plan) = (log(&[first.clone(), publisher("live", false)]), plan());
     let mut state = State::default();
     let left_s = |state: &mut State, log: &StreamLog, now| {
-        state.expect(seconds(now), log);
+        state.take_publishers(seconds(now), log);
         let hold = state.retirement_hold(log, &plan, seconds(now))?;
         assert_eq!(hold.publishers, ["import"]);
         Some(hold.left_ms / 1_000)
@@ -653,12 +653,12 @@ fn a_backfill_holds_retirement_across_a_seal_until_it_ends_or_is_silent_for_an_h
 #[test]
 fn the_arrival_of_a_dead_letter_keeps_its_row_and_ages_nothing_else() {
     let (import, plan, mut state) = (publisher("import", true), plan(), State::default());
-    state.expect(seconds(0), &log(std::slice::from_ref(&import)));
+    state.take_publishers(seconds(0), &log(std::slice::from_ref(&import)));
     let sent_at_ms = 1 << 40;
     let dead = Brief { dead: 10, windows: Vec::new(), sent_at_ms, ..brief(&import, 0, 0, 0) };
     state.read((seconds(1), false), &plan, vec![dead], None);
     assert_eq!((state.until_ms(), state.known(&plan, &[]).until_ms), (0, sent_at_ms));
-    assert_eq!(state.lettered_of(import.edge()), 0);
+    assert_eq!(state.dead_published_of(import.edge()), 0);
     let retired = |state: &State| state.sources[&import.edge()].age.after(sent_at_ms / 2).0;
     assert_eq!(retired(&state), 0);
     state.read((seconds(2), false), &plan, vec![brief(&import, 1, 0, 0)], None);

@@ -84,7 +84,7 @@ impl Maintenance<'_> {
         let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
         let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
         batch.outputs = state.counted_outputs();
-        batch.attachment = Some(attach(self.live, manifest, state.gone_before()));
+        batch.attachment = Some(attach(self.live, manifest, state.checkpoint_ballot()));
         self.stream.write_batch(self.facts, self.job, batch);
         true
     }
@@ -121,7 +121,7 @@ impl Stream {
         batch: &mut OutputBatch,
         passed_ms: Option<i64>,
     ) {
-        let Some(left) = &batch.retired else { return };
+        let Some(checkpoint) = &batch.retired else { return };
         if let Some(live) = &mut self.state.views.live {
             let mut manifest = live.manifest.clone();
             manifest.update_marks(self.plan.pane_ms(), |view, failed| {
@@ -135,16 +135,16 @@ impl Stream {
                 let own = log.views.get(view).and_then(|view| view.spec.retention_ms);
                 own.unwrap_or(FOREVER_MS).saturating_sub(retention_ms).max(0)
             };
-            let retired_ms = self.plan.last_end_by(left.retired_ms());
+            let retired_ms = self.plan.last_end_by(checkpoint.retired_ms());
             // A checkpoint that only commits parts changes no view.
-            if left.retired_ms() >= Floors::NOTHING_RETIRED.end
+            if checkpoint.retired_ms() >= Floors::NOTHING_RETIRED.end
                 && (retired_ms > manifest.progress.final_ms || self.plan.retention_ms().is_some())
             {
                 manifest.retire(retired_ms, aged_ms, outlives_ms);
             }
-            manifest.checkpoint(left.cut.clone());
+            manifest.checkpoint(checkpoint.cut.clone());
             live.edge = Some(self.edge);
-            batch.attachment = Some(attach(live, manifest, Some(left.before_ms)));
+            batch.attachment = Some(attach(live, manifest, Some(checkpoint.before_ms)));
         }
     }
 
@@ -161,17 +161,17 @@ impl Stream {
     /// Whether the checkpoint that was read may be on fewer than W disks, so that a later one could undo it.
     pub(crate) fn doubts_checkpoint(&self, facts: &Facts, job: JobId) -> bool {
         let floors = facts.retention.floors(job).map(|floors| floors.before_ms);
-        self.state.gone_before() > floors.max(self.own_checkpoint_ms)
+        self.state.checkpoint_ballot() > floors.max(self.own_checkpoint_ms)
     }
 
     /// The oldest window that entries with rows claim, so that any later promise to retire bars them; `None` while a
     /// retirement is unfinished. So no row of an unseen coordinator can supersede a final one.
     pub(crate) fn row_ballot(&self, facts: &Facts, job: JobId) -> Option<i64> {
-        let gone = self.state.gone_before();
+        let in_force = self.state.checkpoint_ballot();
         // Rows that its own promise bars would cost a new edge.
         let own = self.retiring.as_ref().map(|retiring| retiring.before_ms);
-        let is_settled =
-            facts.retention.promised(job).max(own) <= gone && !self.doubts_checkpoint(facts, job);
+        let is_settled = facts.retention.promised(job).max(own) <= in_force
+            && !self.doubts_checkpoint(facts, job);
         is_settled.then(|| self.state.row_ballot())
     }
 }
