@@ -95,7 +95,7 @@ impl Single {
         while let Some(input) = inputs.pop_front() {
             let mut effects = Vec::new();
             self.core.handle(self.now, NOW_MS as u64, input, &mut effects);
-            self.core.check_invariants().unwrap();
+            self.core.check_invariants().expect("the invariants hold");
             inputs.extend(effects.into_iter().filter_map(|effect| self.carry_out(effect)));
         }
     }
