@@ -227,6 +227,11 @@ fn a_conflict_has_a_letter_although_another_coordinator_took_it_for_a_duplicate(
 }
 
 #[test]
+fn a_file_whose_rows_add_up_by_chance_is_loaded_whole() {
+    run(7_165_323, Scenario::of_seed(7_165_323));
+}
+
+#[test]
 fn a_conflict_stays_one_after_its_original_has_retired() {
     run(7_103_675, Scenario::of_seed(7_103_675));
 }
