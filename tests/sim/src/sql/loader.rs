@@ -271,11 +271,13 @@ impl Finder for Estimates {
         &self,
         root: PathBuf,
         pattern: String,
-        options: toml::Table,
+        mut options: toml::Table,
         _: Vec<(String, String)>,
         depth: Depth,
     ) -> Reply<'_, Discovered> {
         let rows = self.0.iter().find(|file| file.name == pattern).map_or(0, |file| file.estimate);
+        // Random rows may add up like a total.
+        options.insert("footer".to_owned(), 0.into());
         let types = ["k", "v"].map(|name| (name.to_owned(), "int?".to_owned())).into();
         Box::pin(async move {
             let mut found = OwnFiles.discover(root, pattern, options, types, depth).await?;

@@ -15,16 +15,8 @@ pub(super) fn rows(rng: &mut StdRng, most: usize) -> Vec<Row> {
     (0..count).map(row).collect()
 }
 
-/// The rows as a CSV file. A last row that alone lacks its key and has the sum of the others looks like a total, which
-/// readers refuse. So it goes first.
+/// The rows as a CSV file.
 pub(super) fn csv(rows: &[Row]) -> String {
-    let mut rows = rows.to_vec();
-    if let [others @ .., (None, last)] = &rows[..]
-        && others.len() > 1
-        && others.iter().map(|(k, v)| k.map(|_| v)).sum::<Option<i64>>() == Some(*last)
-    {
-        rows.rotate_right(1);
-    }
     let lines = rows.iter().map(|(k, v)| line([*k, Some(*v)]) + "\n");
     std::iter::once("k,v\n".to_owned()).chain(lines).collect()
 }
