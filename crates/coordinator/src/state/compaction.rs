@@ -13,6 +13,7 @@ use cortado_stream::{Checkpoint, StreamPlan};
 use super::State;
 use super::compacting::Compacting;
 use super::epochs::kept_ms;
+use super::retirement::out_of_reach_ms;
 use crate::age::Age;
 
 impl State {
@@ -134,7 +135,7 @@ impl State {
         let is_own = self
             .complete_compaction()
             .is_some_and(|done| done.committed_ms == Some(checkpoint.before_ms));
-        let kept_ms = checkpoint.retired_ms().saturating_sub(plan.reach_ms());
+        let kept_ms = out_of_reach_ms(plan, checkpoint.retired_ms());
         let ages = self.sources.iter().map(|(edge, source)| {
             let age = &source.age;
             (*edge, if is_own { self.compacted_age(*edge, age).0 } else { age.clone() })

@@ -13,10 +13,11 @@ use cortado_stream::{Cut, StreamPlan};
 
 use super::State;
 use super::index::union;
+use super::retirement::out_of_reach_ms;
 
 /// Earlier events decide nothing about others, when the windows that end by a time are retired.
 pub(crate) fn kept_ms(plan: &StreamPlan, retired_ms: i64, epochs: &Epochs) -> i64 {
-    if plan.has_horizon() { retired_ms.saturating_sub(plan.reach_ms()) } else { epochs.kept_ms() }
+    if plan.has_horizon() { out_of_reach_ms(plan, retired_ms) } else { epochs.kept_ms() }
 }
 
 impl State {

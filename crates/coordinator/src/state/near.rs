@@ -10,6 +10,7 @@ use cortado_stream::{StreamPlan, WindowKey, batch_set};
 use cortado_windows::IdSpan;
 
 use super::State;
+use super::retirement::out_of_reach_ms;
 
 /// Some parts, each with the times of its events.
 pub(super) struct NearParts(Vec<(Edge, Range<i64>)>);
@@ -91,7 +92,7 @@ impl State {
         batches: impl IntoIterator<Item = (Edge, Coverage)>,
     ) {
         let Some(checkpoint) = self.checkpoint.as_ref() else { return };
-        let kept_ms = checkpoint.retired_ms().saturating_sub(plan.reach_ms());
+        let kept_ms = out_of_reach_ms(plan, checkpoint.retired_ms());
         if kind == 0 && plan.end_of((kind, start_ms)) > kept_ms {
             let known = self.index.behind.entry(start_ms).or_default();
             for (edge, numbers) in batches {

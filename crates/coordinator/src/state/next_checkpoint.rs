@@ -16,6 +16,7 @@ use cortado_protocol::stream::Cursor;
 use cortado_stream::compaction::{Compacted, Sent};
 use cortado_stream::{Checkpoint, Cut, GoneOutput, GoneSource, StreamPlan};
 
+use super::retirement::out_of_reach_ms;
 use super::{Source, State};
 
 /// Most seals that a stream keeps of publishers whose batches are all in parts.
@@ -70,8 +71,7 @@ impl State {
     fn next_sources(&self, plan: &StreamPlan, next: &Checkpoint) -> Vec<GoneSource> {
         let last = BTreeMap::from_iter(next.sources.iter().map(|source| (source.edge, source)));
         let has_parts = next.compacted != Compacted::default();
-        // Batches outlast their windows while their ids can still make duplicates in kept ones.
-        let kept_ms = next.before_ms.saturating_sub(plan.reach_ms());
+        let kept_ms = out_of_reach_ms(plan, next.before_ms);
         let next_source = |(edge, source): (&Edge, &Source)| {
             let (age, mut dropped) = self.compacted_age(*edge, &source.age);
             let (floor, retired) = age.after(kept_ms);

@@ -59,10 +59,10 @@ impl State {
         place: (Edge, u64),
         batch: &mut OutputBatch,
     ) {
-        let (fence, before) = (Fence::of(batch), self.checkpoint_ballot());
+        let fence = Fence::of(batch).map(Arc::new);
         let Some(checkpoint) = batch.retired.take() else { return };
-        self.take_checkpoint(now, plan, checkpoint.into(), fence.map(Arc::new));
-        if self.checkpoint_ballot() > before {
+        if self.checkpoint_ballot() < Some(checkpoint.before_ms) {
+            self.take_checkpoint(now, plan, checkpoint.into(), fence);
             self.checkpoint_late_times = std::mem::take(&mut batch.late_times);
             self.views.take_checkpoint(place, self.checkpoint_ballot(), batch);
             self.views.take(place, batch);

@@ -19,11 +19,10 @@ impl State {
         if log.seals.iter().any(|(edge, seal)| self.has_read_void(*edge, seal)) {
             self.read_again(now);
         }
-        let settled = self.checkpoint.as_ref().map(|checkpoint| &checkpoint.cut);
-        let is_unsettled = |(edge, number): &(Edge, u64)| {
-            edge.is_publisher() && settled.is_none_or(|cut| !cut.has(*edge, *number))
+        let is_undecided = |(edge, number): &(Edge, u64)| {
+            edge.is_publisher() && !self.is_checkpointed(*edge, *number)
         };
-        self.views.overruled = log.verdicts.keys().copied().filter(is_unsettled).collect();
+        self.views.overruled = log.verdicts.keys().copied().filter(is_undecided).collect();
         for edge in Vec::from_iter(self.publishers(log).map(Publisher::edge)) {
             self.sources.entry(edge).or_insert_with(|| Source::new(now));
         }

@@ -12,12 +12,23 @@ use cortado_stream::{Checkpoint, StreamPlan, WindowCount, WindowKey};
 
 use super::{Source, State};
 
+/// The batches of windows that end by this time can go, once those that end by `retired_ms` are retired. The batches of
+/// later ones stay, because their ids can still make duplicates in kept windows.
+pub(super) fn out_of_reach_ms(plan: &StreamPlan, retired_ms: i64) -> i64 {
+    retired_ms.saturating_sub(plan.reach_ms())
+}
+
 impl State {
     /// Whether a window is retired.
     pub(super) fn is_retired(&self, plan: &StreamPlan, window: WindowKey) -> bool {
         self.checkpoint
             .as_ref()
             .is_some_and(|checkpoint| plan.end_of(window) <= checkpoint.retired_ms())
+    }
+
+    /// Whether the checkpoint in force includes a batch.
+    pub(super) fn is_checkpointed(&self, edge: Edge, number: u64) -> bool {
+        self.checkpoint.as_ref().is_some_and(|checkpoint| checkpoint.cut.has(edge, number))
     }
 
     /// The checkpoint in force.
@@ -83,9 +94,7 @@ impl State {
         (edge, number): (Edge, u64),
         bytes: u64,
     ) {
-        let settled =
-            self.checkpoint.as_ref().is_some_and(|checkpoint| checkpoint.cut.has(edge, number));
-        if count.key.0 == 0 && !settled {
+        if count.key.0 == 0 && !self.is_checkpointed(edge, number) {
             let events = u64::from(count.events);
             self.late += events;
             self.late_times.add(LateSpan { times: count.key.1..plan.end_of(count.key), events });

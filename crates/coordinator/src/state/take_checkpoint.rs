@@ -13,11 +13,12 @@ use cortado_stream::compaction::Sent;
 use cortado_stream::{Checkpoint, Fence, GoneOutput, GoneSource, StreamPlan};
 
 use super::index::Window;
+use super::retirement::out_of_reach_ms;
 use super::windows::Windows;
 use super::{Age, Source, State};
 
 impl State {
-    /// Takes a checkpoint, unless one with its ballot or a higher one is in force.
+    /// Takes a checkpoint with a higher ballot than the one in force.
     pub(super) fn take_checkpoint(
         &mut self,
         now: Duration,
@@ -25,9 +26,6 @@ impl State {
         checkpoint: Arc<Checkpoint>,
         fence: Option<Arc<Fence>>,
     ) {
-        if self.checkpoint_ballot() >= Some(checkpoint.before_ms) {
-            return;
-        }
         if !self.has_read_as(&checkpoint, fence.as_deref()) || !self.take_parts(plan, &checkpoint) {
             *self = Self::resumed(now, checkpoint, fence);
             return;
@@ -58,7 +56,7 @@ impl State {
     /// Drops the windows that end by a time. The batches of those whose ids can still make duplicates in kept windows
     /// stay in `index.behind`.
     fn retire_windows(&mut self, plan: &StreamPlan, before_ms: i64) {
-        let kept_ms = before_ms.saturating_sub(plan.reach_ms());
+        let kept_ms = out_of_reach_ms(plan, before_ms);
         self.index.behind.retain(|start, _| plan.end_of((0, *start)) > kept_ms);
         let retired = self.index.all.extract_if(.., |key, _| plan.end_of(*key) <= before_ms);
         for (key, window) in retired.collect::<Vec<_>>() {
@@ -71,7 +69,7 @@ impl State {
 
     /// Drops the publishers that are over, and raises the floors of the others.
     fn retire_sources(&mut self, plan: &StreamPlan, checkpoint: &Checkpoint) {
-        let kept_ms = checkpoint.retired_ms().saturating_sub(plan.reach_ms());
+        let kept_ms = out_of_reach_ms(plan, checkpoint.retired_ms());
         self.sources.retain(|edge, _| !checkpoint.cut.is_over(*edge));
         self.sealed.retain(|edge| !checkpoint.cut.is_over(*edge));
         self.sources.values_mut().for_each(|source| source.age.retire(kept_ms));
