@@ -107,12 +107,6 @@ impl From<ClientError> for Error {
     }
 }
 
-impl From<cortado_session::Error> for Error {
-    fn from(error: cortado_session::Error) -> Self {
-        cortado_sdk::Error::from(error).into()
-    }
-}
-
 impl From<cortado_sdk::Error> for Error {
     fn from(error: cortado_sdk::Error) -> Self {
         use cortado_sdk::Error as Sdk;

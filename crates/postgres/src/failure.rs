@@ -91,12 +91,6 @@ impl From<Error> for Failure {
     }
 }
 
-impl From<cortado_session::Error> for Failure {
-    fn from(error: cortado_session::Error) -> Self {
-        Error::from(error).into()
-    }
-}
-
 pub(crate) fn fields(severity: &str, code: &str, message: &str) -> Vec<(u8, String)> {
     [(b'S', severity), (b'V', severity), (b'C', code), (b'M', message)]
         .map(|(key, text)| (key, terminable(text)))

@@ -6,9 +6,9 @@ use cortado_engine::Type;
 use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::rows::Rows;
 use cortado_rights::Kind;
+use cortado_sdk::Error;
 
 /// The outcome of a statement. Only those without rows can be serialized.
 #[derive(Debug, Serialize, Deserialize)]

@@ -17,7 +17,6 @@ mod answer;
 mod context;
 mod csv;
 mod draft;
-mod error;
 mod files;
 mod finder;
 mod group;
@@ -62,14 +61,13 @@ mod views;
 mod with_scope;
 mod work;
 
-// These are part of this crate's signatures, and released programs name some of them by it.
+// These are part of this crate's signatures.
 pub use cortado_rights::Kind;
 pub use cortado_sdk::{Observer, Progress, Reply, Requests, terms};
 
 pub use self::answer::{Answer, Stage};
 pub use self::context::Cursor;
 use self::context::StatementContext;
-pub use self::error::Error;
 pub use self::files::{Options, Reading};
 pub use self::finder::{Finder, OwnFiles};
 pub use self::idempotency::{SavedKeys, TABLE as TABLE_OF_KEYS};

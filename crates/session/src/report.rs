@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use cortado_engine::csv::ResultRow;
 use cortado_engine::{ColumnType, ResultValue, Type, TypedRows};
+use cortado_sdk::Error;
 
+use crate::csv;
 use crate::row::{Cursor, Row};
-use crate::{Error, csv};
 
 /// A report as CSV, or as typed columns.
 pub struct Report<'p> {
@@ -105,7 +106,7 @@ impl<'p> Report<'p> {
 
     /// An error about its content.
     pub fn unreadable(&self, what: impl std::fmt::Display) -> Error {
-        Error::Incomplete(format!("{} is not the result of its plan: {what}", self.csv.display()))
+        Error::incomplete(format!("{} is not the result of its plan: {what}", self.csv.display()))
     }
 }
 

@@ -7,14 +7,15 @@ use std::sync::Arc;
 use cortado_engine::csv::ResultRow;
 use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type, TypedRows};
 use cortado_protocol::JobId;
+use cortado_sdk::Error;
 use tempfile::NamedTempFile;
 
 use crate::csv::{self, Csv, CsvWriter, write_row};
 use crate::port::Port;
 use crate::report::Report;
 use crate::row::{Cursor, Row};
+use crate::temporary;
 use crate::temporary::Charge;
-use crate::{Error, temporary};
 
 /// Rows with named and typed columns. Those of a job are kept as the CSV that its receipt names, in which an empty field
 /// is null and `""` is the empty text.
@@ -80,7 +81,7 @@ impl Rows {
         columns: Vec<(String, Type)>,
         rows: TypedRows,
         (folder, port): (&Path, Option<&dyn Port>),
-    ) -> Result<Self, cortado_sdk::Error> {
+    ) -> Result<Self, Error> {
         let count = rows.rows() as u64;
         let content = if rows.bytes() as u64 <= Csv::MEMORY_BYTES {
             Content::Typed(Arc::new(rows))
@@ -254,11 +255,7 @@ pub struct RowsWriter {
 }
 
 impl RowsWriter {
-    pub(crate) fn new(
-        folder: &Path,
-        width: usize,
-        port: Option<&dyn Port>,
-    ) -> Result<Self, cortado_sdk::Error> {
+    pub(crate) fn new(folder: &Path, width: usize, port: Option<&dyn Port>) -> Result<Self, Error> {
         let mut unwritten = Vec::new();
         write_row(vec![Some(""); width], &mut unwritten);
         let charge = Charge::of(port)?;
@@ -269,18 +266,18 @@ impl RowsWriter {
     ///
     /// # Errors
     /// If the disk has no room.
-    pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), cortado_sdk::Error> {
+    pub fn push(&mut self, row: &[Option<impl AsRef<str>>]) -> Result<(), Error> {
         let texts = row.iter().map(|value| value.as_ref().map(AsRef::as_ref));
         write_row::<&str>(texts, &mut self.unwritten);
         self.count += 1;
         if self.unwritten.len() as u64 > Csv::MEMORY_BYTES { self.flush() } else { Ok(()) }
     }
 
-    fn flush(&mut self) -> Result<(), cortado_sdk::Error> {
+    fn flush(&mut self) -> Result<(), Error> {
         self.charge.grow(self.unwritten.len() as u64)?;
         self.file
             .write_all(&self.unwritten)
-            .map_err(|source| cortado_sdk::Error::io("write", self.file.path(), source))?;
+            .map_err(|source| Error::io("write", self.file.path(), source))?;
         self.unwritten.clear();
         Ok(())
     }
@@ -289,7 +286,7 @@ impl RowsWriter {
     ///
     /// # Errors
     /// If the disk has no room.
-    pub fn finish(mut self) -> Result<Rows, cortado_sdk::Error> {
+    pub fn finish(mut self) -> Result<Rows, Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
         let content = Content::Csv(Csv::File(self.file, self.charge));
