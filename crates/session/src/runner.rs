@@ -1,6 +1,7 @@
 //! Runs the queries of a statement: has them planned, reads their streams at one cut each, and computes them.
 
 mod brief;
+mod compute;
 pub(crate) mod copies;
 pub(crate) mod effects;
 pub(crate) mod jobs;

@@ -14,7 +14,8 @@ use cortado_protocol::catalog::Keys;
 use cortado_sdk::Error;
 
 use self::planning::{Brief, Scope, hidden_tables};
-use super::placement::{TABLE_BYTES, can_be_stored};
+use super::compute::can_be_stored;
+use super::placement::TABLE_BYTES;
 use crate::local::scratch::TemporaryFiles;
 use crate::local::{BRIEF_MEMORY, failed};
 use crate::lock::lock;

@@ -14,8 +14,8 @@ use cortado_report::grouped;
 use cortado_sdk::{Error, Requests};
 use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 
+use super::compute::purpose_of;
 use super::jobs::run_job;
-use super::placement::purpose_of;
 use crate::job::Job;
 use crate::rows::type_name;
 use crate::sources::Sources;
