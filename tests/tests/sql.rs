@@ -96,6 +96,8 @@ fn a_table_belongs_to_its_creator_and_survives_a_node() {
     let run = |text: &str| sql(&data, text).env("CORTADO_CLUSTER", cluster.dir()).run();
     run("CREATE TABLE sales AS SELECT * FROM 'sales.csv'").exits(0, &["with 3 rows"]);
     run("CREATE TABLE sales AS SELECT 1 AS a").exits(2, &["exists"]);
+    let small = run("CREATE TABLE t (a int); INSERT INTO t VALUES (1)").ok().stderr;
+    assert_eq!(small, "created the table t with 0 rows\ninserted 1 row into t\n");
     let stranger = cluster.profile("stranger", "client");
     Cortado::at(&stranger, &["sql", "DROP TABLE sales"]).run().exits(2, &["no table"]);
     cluster.kill("node-2");

@@ -81,7 +81,8 @@ impl Listener for SqlProgress {
                 self.bar
                     .say(&format!("stream {stream} as of cut {cut} ({} {unit})", grouped(batches)));
             }
-            Event::Again => {}
+            // The outcome of a small statement says all.
+            Event::Again | Event::Loaded { .. } => {}
             Event::Done { job, receipt } => self.done(job, receipt),
             Event::Left { job, data } => {
                 self.bar.finish();

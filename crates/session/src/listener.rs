@@ -17,7 +17,7 @@ pub enum Event<'a> {
     Note(&'a str),
     /// What may be meant otherwise than it is read.
     Warning(&'a str),
-    /// The cluster has accepted a job, or the rows of a small load have got this id.
+    /// The cluster has accepted a job, or keeps a result under this id.
     Submitted(JobId),
     /// A job in this process has read a part of its files. Compressed files give more bytes than they have.
     Read {
@@ -50,6 +50,13 @@ pub enum Event<'a> {
     Done {
         /// The job, if a cluster has it.
         job: Option<JobId>,
+        /// Its receipt.
+        receipt: &'a Receipt,
+    },
+    /// A small load is committed. It was no job, so nothing is reported before this.
+    Loaded {
+        /// The id of its rows.
+        job: JobId,
         /// Its receipt.
         receipt: &'a Receipt,
     },

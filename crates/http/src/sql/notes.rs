@@ -32,10 +32,12 @@ impl Observer for Notes {
 impl Listener for Notes {
     fn tell(&self, event: Event<'_>) {
         let mut remarks = lock(&self.remarks);
+        if let Event::Submitted(job) | Event::Loaded { job, .. } = event {
+            remarks.job = Some(job.to_string());
+        }
         match event {
             Event::Note(note) => remarks.notes.push(note.to_owned()),
             Event::Warning(warning) => remarks.warnings.push(warning.to_owned()),
-            Event::Submitted(job) => remarks.job = Some(job.to_string()),
             Event::Again => {
                 let (notes, warnings, rejected) = *lock(&self.earlier);
                 remarks.notes.truncate(notes);
@@ -43,7 +45,7 @@ impl Listener for Notes {
                 remarks.cuts.clear();
                 (remarks.job, remarks.receipt, remarks.rejected_rows) = (None, None, rejected);
             }
-            Event::Done { receipt, .. } => {
+            Event::Done { receipt, .. } | Event::Loaded { receipt, .. } => {
                 remarks.receipt = Some(receipt.sentence());
                 remarks.rejected_rows +=
                     receipt.tables.iter().map(|table| table.rows_rejected).sum::<u64>();
@@ -52,7 +54,10 @@ impl Listener for Notes {
                 let (stream, cut) = (stream.to_owned(), cut.to_owned());
                 remarks.cuts.push(SqlCut { stream, cut, batches });
             }
-            Event::Read { .. } | Event::Filling { .. } | Event::Left { .. } => {}
+            Event::Submitted(_)
+            | Event::Read { .. }
+            | Event::Filling { .. }
+            | Event::Left { .. } => {}
         }
     }
 }

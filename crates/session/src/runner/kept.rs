@@ -59,8 +59,7 @@ impl Run<'_> {
         let total = TableTotal { rows, ..TableTotal::default() };
         let kept = kept_result(spec, terms.rules, &result, &receipt, total);
         let crowded = self.txn.commit_with(Some(kept)).await?;
-        self.cx.listener.tell(Event::Submitted(job));
-        self.cx.listener.tell(Event::Done { job: Some(job), receipt: &receipt });
+        self.cx.listener.tell(Event::Loaded { job, receipt: &receipt });
         Ok(crowded)
     }
 }
