@@ -1,5 +1,9 @@
 //! What a statement may read of its session, and where it reports to.
 
+pub(crate) mod input;
+pub(crate) mod with_scope;
+pub(crate) mod work;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -12,12 +16,12 @@ use cortado_protocol::JobId;
 use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
+use self::input::Input;
+use self::with_scope::WithScope;
 use crate::Script;
 use crate::files::Options;
-use crate::input::Input;
 use crate::listener::{Event, Listener};
 use crate::tables::Table;
-use crate::with_scope::WithScope;
 
 /// What the caller has given a session. Statements only read it.
 #[derive(Default)]

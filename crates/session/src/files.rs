@@ -1,5 +1,10 @@
 //! The files that statements name: where they are, and how they are read.
 
+pub(crate) mod finder;
+pub(crate) mod pipes;
+pub(crate) mod scratch;
+pub(crate) mod staging;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -7,9 +12,9 @@ use cortado_dataset::{Depth, Discovered};
 use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
 use cortado_sdk::Error;
 
-use crate::finder::Finder;
+use self::finder::Finder;
+use self::pipes::Pipes;
 use crate::listener::{Event, Listener};
-use crate::pipes::Pipes;
 
 /// How a session finds and reads files, and how it runs jobs.
 #[derive(Clone, Debug)]

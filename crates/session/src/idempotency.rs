@@ -21,8 +21,8 @@ pub use self::restoring::SavedKeys;
 pub(crate) use self::restoring::restore_keys;
 pub use self::table::TABLE;
 use self::table::keys_of;
+use crate::context::work::work_of;
 use crate::tables::Table;
-use crate::work::work_of;
 use crate::{Event, Run, StatementContext};
 
 const KEPT_FOR: Duration = Duration::from_secs(24 * 3_600);

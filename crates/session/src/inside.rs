@@ -1,6 +1,8 @@
 //! A client in the process of a node: HTTP, the PostgreSQL port and the compactor. It reaches its node without a socket.
 //! The requests of its sessions outlast a change of coordinator.
 
+pub(crate) mod replica_rights;
+
 use std::io;
 use std::path::Path;
 use std::sync::Arc;

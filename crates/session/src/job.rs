@@ -10,10 +10,10 @@ use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_sdk::Error;
 use serde::de::DeserializeOwned;
 
-use crate::csv::Csv;
-use crate::finder::Finder;
-use crate::rows::{Content, Rows};
-use crate::staging::Staging;
+use crate::files::finder::Finder;
+use crate::files::staging::Staging;
+use crate::results::csv::Csv;
+use crate::results::rows::{Content, Rows};
 use crate::terms;
 
 /// A plan with its files.

@@ -3,7 +3,6 @@
 
 mod compute;
 mod outcome;
-pub(crate) mod scratch;
 mod task;
 
 use std::collections::BTreeMap;
@@ -19,9 +18,9 @@ use tokio::sync::watch;
 pub(crate) use self::compute::failed;
 pub(crate) use self::outcome::SLOTS;
 use self::outcome::{DURABILITY, done};
-use self::scratch::{GiveUp, TemporaryFiles};
 pub(crate) use self::task::{BRIEF_MEMORY, Task};
 use crate::files::Options;
+use crate::files::scratch::{GiveUp, TemporaryFiles};
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
 use crate::terms;

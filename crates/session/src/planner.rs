@@ -1,11 +1,14 @@
 //! Plans a statement: binds its text again and again, and each time looks up what the binder has missed.
 
 mod changes;
+pub(crate) mod copies;
 pub(crate) mod definers;
 mod dumps;
+pub(crate) mod gaps;
 pub(crate) mod lookup;
 pub(crate) mod pins;
 pub(crate) mod snapshots;
+pub(crate) mod sources;
 pub(crate) mod system;
 pub(crate) mod wanted;
 
@@ -20,12 +23,12 @@ use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
 
 use self::pins::why_gone;
+use self::sources::Sources;
 use self::wanted::searched;
+use crate::context::work::not_planned;
+use crate::files::finder::Finder;
+use crate::files::pipes::Pipes;
 use crate::files::{Files, Seen};
-use crate::finder::Finder;
-use crate::pipes::Pipes;
-use crate::sources::Sources;
-use crate::work::not_planned;
 use crate::{Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.

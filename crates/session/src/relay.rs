@@ -16,9 +16,9 @@ use cortado_sdk::Error;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::answer::{Answer, Stage};
-use crate::csv::{Csv, CsvWriter};
-use crate::rows::{Content, Rows};
+use crate::results::answer::{Answer, Stage};
+use crate::results::csv::{Csv, CsvWriter};
+use crate::results::rows::{Content, Rows};
 use crate::script::Script;
 
 /// The length of all pieces of a message but the last.

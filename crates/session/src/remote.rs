@@ -5,6 +5,7 @@ pub(crate) mod blocks;
 pub(crate) mod catalog;
 mod fetching;
 mod loads;
+pub(crate) mod snapshots;
 mod transient;
 
 use std::path::PathBuf;
@@ -24,14 +25,14 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use self::catalog::{CatalogClient, unknown_outcome};
+use crate::files::staging::Staging;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::shared::{Listed, Reach, Shared, round_time};
-use crate::staging::Staging;
+use crate::shared::{Reach, Shared, round_time};
+use crate::tables::Listed;
 use crate::terms::{self, Terms};
 use crate::views::named::OpenView;
-use crate::views::snapshots;
 
 /// How long a statement waits for a snapshot that it may not need.
 const GUESS_TIME: Duration = Duration::from_secs(1);

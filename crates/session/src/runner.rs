@@ -9,6 +9,7 @@ mod kept;
 mod misfits;
 mod placement;
 pub(crate) mod ready;
+pub(crate) mod rejects;
 pub(crate) mod staleness;
 pub(crate) mod writes;
 
@@ -27,12 +28,12 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use self::ready::Ready;
+use crate::context::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::job::Done;
+use crate::planner::sources::{Sources, ViewRows};
 use crate::planner::{Lookup, Planner};
 use crate::shared::Plans;
-use crate::sources::{Sources, ViewRows};
 use crate::tables::delta::Delta;
-use crate::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::{Answer, Event, Rows, StatementContext, Transaction};
 
 /// How often a query begins, while snapshots expire or definitions change under it.

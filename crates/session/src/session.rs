@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use self::block::Block;
 use crate::context::{Cursor, Environment, StatementContext};
 use crate::files::Options;
-use crate::finder::{Finder, OwnFiles};
+use crate::files::finder::{Finder, OwnFiles};
 use crate::listener::{Event, Listener};
 use crate::relay::Relay;
 use crate::remote::Remote;

@@ -3,8 +3,9 @@
 
 mod blocks;
 pub(crate) mod briefs;
+pub(crate) mod draft;
+pub(crate) mod group;
 mod listing;
-mod objects;
 mod plans;
 mod rounds;
 pub(crate) mod running;
@@ -26,19 +27,17 @@ use tokio::time::Instant;
 
 pub use self::blocks::BlockCache;
 use self::briefs::Briefs;
-pub(crate) use self::listing::is_running;
-pub use self::listing::{Listed, Listing};
-pub use self::objects::ObjectMap;
+use self::group::{Queue, Subject};
+pub use self::listing::Listing;
 pub(crate) use self::plans::Plans;
 pub use self::rounds::Rounds;
 use self::running::Running;
 use self::weighed::Weighed;
 use crate::Script;
-use crate::group::{Queue, Subject};
 use crate::lock::lock;
 use crate::streams::events::Validator;
 use crate::system::{Known, Shapes};
-use crate::tables::{ParsedDefinition, definition_of};
+use crate::tables::{Listed, ParsedDefinition, definition_of};
 use crate::terms::Terms;
 use crate::views::cache::ViewCache;
 use cortado_rights::Rights;

@@ -1,13 +1,11 @@
 //! What a statement sends to a stream.
 
 pub(crate) mod events;
-pub(crate) mod files;
 pub(crate) mod lines;
 pub(crate) mod outbox;
 pub(crate) mod port;
 pub(crate) mod typed;
 
 pub(crate) use cortado_sdk::streams::{
-    NewStream, Started, confirm_first_set, gaps, left_by, put_schemas, schemas, start, status,
-    vacuum,
+    NewStream, Started, confirm_first_set, gaps, left_by, put_schemas, start, status, vacuum,
 };

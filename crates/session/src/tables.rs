@@ -8,6 +8,8 @@ mod deferrals;
 pub(crate) mod delta;
 pub(crate) mod extras;
 pub(crate) mod key_steps;
+mod listed;
+mod objects;
 pub(crate) mod position;
 mod steps;
 mod table;
@@ -15,6 +17,9 @@ mod temporary;
 mod transaction;
 
 pub use self::extras::{Extras, table_of_companion};
+pub use self::listed::Listed;
+pub(crate) use self::listed::is_running;
+pub use self::objects::ObjectMap;
 pub use self::steps::Step;
 pub(crate) use self::steps::{WrittenOrder, clauses_of};
 pub use self::table::{ParsedDefinition, Table, belongings_of, needs_of, numbered_name};

@@ -12,9 +12,11 @@ mod moment;
 mod names;
 mod notes;
 mod private;
+pub(crate) mod relation;
 pub(crate) mod rights;
 mod snapshots;
 mod standstill;
+pub(crate) mod stored_snapshot;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,10 +36,11 @@ use cortado_sdk::Error;
 use cortado_sdk::ambient::Reading;
 use cortado_sdk::clock::cluster_time;
 
-use crate::draft::{Member, NewEvents, Saved};
-use crate::group::Fate;
 use crate::remote::Remote;
-use crate::shared::{Listed, Reach};
+use crate::shared::Reach;
+use crate::shared::draft::{Member, NewEvents, Saved};
+use crate::shared::group::Fate;
+use crate::tables::Listed;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;
 use crate::views::named::NamedStream;
@@ -223,7 +226,7 @@ impl Transaction {
         listener: &dyn Listener,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
         let Remote { port, shared, .. } = self.remote()?;
-        crate::views::snapshots::take(&**port, shared, stream, &[], &Reach::Times(0..0), listener)
+        crate::remote::snapshots::take(&**port, shared, stream, &[], &Reach::Times(0..0), listener)
             .await
     }
 

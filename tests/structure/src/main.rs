@@ -5,6 +5,7 @@
 //! - in the core and the coordinator: a component that names another component, the router or the fixtures of tests,
 //!   and `&mut Facts` outside the router;
 //! - in the router: a function of more than 25 lines, or a long arm in one of its tables;
+//! - in the session: an import of a higher layer;
 //! - a message that has no sample;
 //! - a file of tests that is part of no test program.
 //!
@@ -18,6 +19,7 @@ use anyhow::{Context, Result};
 mod circles;
 mod core;
 mod flows;
+mod layers;
 mod messages;
 mod modules;
 mod paths;
@@ -38,6 +40,9 @@ fn main() -> Result<ExitCode> {
         }
         if name == "cortado-coordinator" {
             wrong.extend(core::wrong_in_coordinator(&tree));
+        }
+        if name == "cortado-session" {
+            wrong.extend(layers::wrong(&tree, &imports));
         }
         if name == "cortado-core" {
             wrong.extend(core::wrong(&tree, &imports));

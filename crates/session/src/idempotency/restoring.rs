@@ -13,8 +13,8 @@ use cortado_sdk::Error;
 use super::marks::{Restore, UNKNOWN, name_hash};
 use super::table::{TABLE, keys_of, with_all_columns};
 use crate::Run;
+use crate::context::work::work_of;
 use crate::tables::Table;
-use crate::work::work_of;
 
 /// The names under which the queries read a caller's keys in the cluster and in the backup.
 const PRESENT: &str = "\0present";

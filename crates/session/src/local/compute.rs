@@ -9,7 +9,7 @@ use cortado_engine::{FinalError, Mapped, Plan, Recompute, map_batch};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_sdk::Error;
 
-use super::scratch::TemporaryFiles;
+use crate::files::scratch::TemporaryFiles;
 use crate::lock::lock;
 
 /// A batch that was mapped, and its length in bytes.

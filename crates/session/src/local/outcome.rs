@@ -4,9 +4,9 @@ use cortado_engine::{Durability, Outcome, Recompute, Report};
 use cortado_sdk::Error;
 
 use super::compute::failed;
-use super::scratch::TemporaryFiles;
-use crate::csv::{Csv, CsvWriter};
+use crate::files::scratch::TemporaryFiles;
 use crate::job::Done;
+use crate::results::csv::{Csv, CsvWriter};
 
 pub(crate) const SLOTS: u8 = Recompute::SLOTS as u8;
 /// A receipt has to name some copies.

@@ -11,11 +11,11 @@ use cortado_sdk::{Error, blocking};
 
 use super::compute::failed;
 use super::outcome::{DURABILITY, SLOTS, done};
-use super::scratch::{GiveUp, TemporaryFiles};
-use crate::csv::Csv;
 use crate::files::Options;
+use crate::files::scratch::{GiveUp, TemporaryFiles};
 use crate::job::{Done, Job};
 use crate::port::Port;
+use crate::results::csv::Csv;
 use crate::terms;
 use crate::views::pages::Pages;
 

@@ -4,7 +4,7 @@ use cortado_engine::sql::{NamedQuery, Privileges};
 use cortado_sdk::Error;
 
 use super::definers::AS;
-use crate::sources::Sources;
+use super::sources::Sources;
 use crate::system::{Packed, changes_of};
 use crate::{StatementContext, Transaction};
 

@@ -11,8 +11,8 @@ use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
 use super::pins::resolve_plain_view;
+use super::sources::{Delegated, Sources};
 use crate::Transaction;
-use crate::sources::{Delegated, Sources};
 use crate::system::Layout;
 use cortado_rights::{Principal, Reads, Standing, Target};
 

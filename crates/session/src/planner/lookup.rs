@@ -18,14 +18,13 @@ use super::changes::add_changes;
 use super::definers::add_plain_view;
 use super::pins::{REPLACEMENTS, follow_view};
 use super::snapshots::add_member;
+use super::sources::{Delegated, EVENTS_OF, Sources, StreamSource, view_name};
 use super::wanted::{Wanted, may_query_events};
 use super::{Lookup, Planner};
-use crate::input::{Copied, Input};
-use crate::names::undefined;
-use crate::relation::Relation;
-use crate::sources::{Delegated, EVENTS_OF, Sources, StreamSource, view_name};
+use crate::context::input::{Copied, Input};
 use crate::system::{Layout, Packed, Sheet, open_letters, row_of_sequence};
 use crate::tables::Table;
+use crate::transaction::relation::Relation;
 use crate::transaction::rights::Outer;
 use crate::views::named::OpenView;
 use crate::{Kind, StatementContext, Transaction, local};
@@ -297,7 +296,7 @@ async fn add_letters(
     let name = txn.in_path(path.as_deref(), name).await?.into_owned();
     let (port, directory) = txn.streams().await?;
     let Some(stream) = directory.readable_stream(&*port, &name).await? else {
-        return undefined(txn, Kind::Stream, &name).await;
+        return txn.undefined(Kind::Stream, &name).await;
     };
     wanted.check(txn, stream.target()).await?;
     let sheet = match cx.only_binds {

@@ -1,4 +1,4 @@
-//! Finds the streams and the materialized views that a [plain view](crate::plain_view) reads, whatever their names are now.
+//! Finds the streams and the materialized views that a [plain view](crate::views::plain) reads, whatever their names are now.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
+use super::sources::Sources;
 use crate::Transaction;
-use crate::plain_view::PlainView;
-use crate::sources::Sources;
 use crate::system::Layout;
 use crate::tables::definition_of;
 use crate::transaction::attempts::Attempts;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
+use crate::views::plain::PlainView;
 use crate::views::requests as views;
 use cortado_rights::{Principal, Standing};
 

@@ -8,10 +8,10 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use super::definers::add_query;
+use super::sources::{EVENTS_OF, Sources};
 use super::wanted::{Wanted, may_query_events};
-use crate::relation::Relation;
-use crate::snapshot::Member;
-use crate::sources::{EVENTS_OF, Sources};
+use crate::transaction::relation::Relation;
+use crate::transaction::stored_snapshot::Member;
 use crate::{Kind, StatementContext, Transaction};
 use cortado_rights::Target;
 

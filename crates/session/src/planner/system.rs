@@ -6,12 +6,12 @@ use cortado_engine::sql::{Context, Description, TEMPORARY};
 use cortado_sdk::{Error, Reply, blocking};
 
 use super::Planner;
+use super::sources::Sources;
 use super::wanted::searched;
-use crate::sources::Sources;
+use crate::context::work::{all_of, work_of};
 use crate::system::{
     Contents, Entry, Inventory, Known, Layout, Packed, Schema, Sheet, Viewer, contents_of,
 };
-use crate::work::{all_of, work_of};
 use crate::{Kind, StatementContext, Transaction};
 
 impl Planner {

@@ -13,8 +13,8 @@ use cortado_protocol::{Coverage, JobId, frame};
 use cortado_sdk::Error;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use crate::files::scratch::TemporaryFiles;
 use crate::local;
-use crate::local::scratch::TemporaryFiles;
 use crate::port::Port;
 use crate::shared::BlockCache;
 

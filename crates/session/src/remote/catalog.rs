@@ -17,7 +17,8 @@ use tokio::time::Instant;
 
 use crate::lock::lock;
 use crate::port::Port;
-use crate::shared::{Listed, Shared, round_time};
+use crate::shared::{Shared, round_time};
+use crate::tables::Listed;
 use crate::terms;
 
 /// A shorter transaction needs no lease.

@@ -9,9 +9,9 @@ use cortado_protocol::ContentHasher;
 use cortado_protocol::job::{JobStatus, Manifest};
 use cortado_sdk::{Chunks, Error};
 
-use crate::csv::CsvWriter;
 use crate::job::{Done, parse_receipt};
 use crate::port::Port;
+use crate::results::csv::CsvWriter;
 
 /// Compares the result with the manifest. A large one goes to a file in `folder`.
 pub(super) async fn fetch(

@@ -16,11 +16,11 @@ use cortado_sdk::Error;
 use self::planning::{Brief, Scope, hidden_tables};
 use super::compute::can_be_stored;
 use super::placement::TABLE_BYTES;
-use crate::local::scratch::TemporaryFiles;
+use crate::files::scratch::TemporaryFiles;
 use crate::local::{BRIEF_MEMORY, failed};
 use crate::lock::lock;
+use crate::planner::sources::{Read, ViewRows};
 use crate::remote::blocks::read_all;
-use crate::sources::{Read, ViewRows};
 use crate::tables::Table;
 use crate::{Rows, Run, StatementContext};
 

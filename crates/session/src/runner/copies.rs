@@ -13,13 +13,14 @@ use cortado_protocol::part::{Part, PartKind};
 use cortado_sdk::{Error, blocking};
 
 use super::ready::Ready;
+use crate::context::work::{PLAN, all_of, columns_of, prepare_again, unrounded};
+use crate::files::scratch::TemporaryFiles;
+use crate::files::staging;
+use crate::files::staging::Staging;
 use crate::job::Job;
-use crate::local::scratch::TemporaryFiles;
-use crate::sources::Sources;
-use crate::staging::{self, Staging};
+use crate::planner::sources::Sources;
 use crate::tables::Table;
 use crate::views::pages::Pages;
-use crate::work::{PLAN, all_of, columns_of, prepare_again, unrounded};
 use crate::{Run, local};
 
 /// The name under which the user's files appear beside the rows of views.

@@ -35,10 +35,10 @@ pub(crate) async fn run_job(
     if !(matches!(purpose, Purpose::Transient { keeps: false, .. })
         || run.txn.is_veiled() && files == 0)
     {
-        crate::rejects::tell(&done.receipt, run.cx.listener);
+        crate::runner::rejects::tell(&done.receipt, run.cx.listener);
         run.cx.listener.tell(Event::Done { job: done.job, receipt: &done.receipt });
     }
-    crate::rejects::check(&done.receipt, run.cx.env.max_rejects).map(|()| done)
+    crate::runner::rejects::check(&done.receipt, run.cx.env.max_rejects).map(|()| done)
 }
 
 /// Starts a job, and leaves it to the cluster.

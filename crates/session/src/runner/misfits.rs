@@ -16,11 +16,11 @@ use cortado_stream::{hidden_columns, misfit_marker, parse_time, time_text};
 
 use super::compute::purpose_of;
 use super::jobs::run_job;
+use crate::context::work::{PLAN, columns_of, prepare_again, work_of};
 use crate::job::Job;
-use crate::rows::type_name;
-use crate::sources::Sources;
+use crate::planner::sources::Sources;
+use crate::results::rows::type_name;
 use crate::views::named::NamedStream;
-use crate::work::{PLAN, columns_of, prepare_again, work_of};
 use crate::{Run, streams};
 
 impl Run<'_> {

@@ -7,9 +7,9 @@ use cortado_engine::sql::{Prepared, SqlState, Work};
 use cortado_sdk::Error;
 
 use crate::StatementContext;
-use crate::sources::Sources;
+use crate::context::work::prepare_again;
+use crate::planner::sources::Sources;
 use crate::views::pages::Pages;
-use crate::work::prepare_again;
 
 /// Queries that are planned, with the cuts of their streams and the rows of their views.
 pub(crate) struct Ready {

@@ -5,8 +5,8 @@ use cortado_engine::view::{Freshness, View};
 use cortado_protocol::table::LoadId;
 use cortado_sdk::Error;
 
-use crate::sources::Sources;
-use crate::views::copies::joined_table;
+use crate::planner::copies::joined_table;
+use crate::planner::sources::Sources;
 use crate::views::named::OpenView;
 use crate::{Run, Transaction};
 

@@ -12,10 +12,10 @@ use cortado_sdk::Error;
 
 use super::ready::Ready;
 use super::{OwnLoad, Runner};
+use crate::context::work::PLAN;
 use crate::job::Job;
 use crate::listener::Unresumable;
 use crate::tables::{Step, Table};
-use crate::work::PLAN;
 use crate::{Kind, Run, StatementContext, Transaction};
 use cortado_rights::Target;
 

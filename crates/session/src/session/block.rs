@@ -8,11 +8,11 @@ use cortado_protocol::ContentHasher;
 use cortado_sdk::Error;
 use serde_json::{Value, json};
 
-use crate::draft::Saved;
+use crate::context::input::Input;
 use crate::idempotency::Answers;
-use crate::input::Input;
 use crate::runner::effects::Performed;
 use crate::runner::{Intake, Runner};
+use crate::shared::draft::Saved;
 use crate::transaction::Transaction;
 use crate::{Answer, Script, StatementContext};
 

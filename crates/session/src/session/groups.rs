@@ -1,4 +1,4 @@
-//! Runs small transactions in [groups](crate::group). A block joins at its `COMMIT`, by running again.
+//! Runs small transactions in [groups](crate::shared::group). A block joins at its `COMMIT`, by running again.
 //!
 //! A group has only successes. A transaction that fails in one, or needs more than brief plans, leaves no trace there and
 //! runs alone.
@@ -15,9 +15,9 @@ use cortado_sdk::Error;
 use super::block::Block;
 use super::{Call, Session};
 use crate::Answer;
-use crate::group::{Lead, Outcome, Queue, Subject, Turn};
 use crate::listener::Notices;
 use crate::runner::Intake;
+use crate::shared::group::{Lead, Outcome, Queue, Subject, Turn};
 use crate::statements::tables::compaction::squash_parts;
 
 /// Most groups that a transaction joins.

@@ -1,61 +1,18 @@
 //! The list of the catalog that some callers see. A round fetches only what has changed.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{
-    CatalogRequest, Name, NameId, NameState, Object, ObjectKind, Objects, RIGHTS,
-};
+use cortado_protocol::catalog::{CatalogRequest, Object, ObjectKind, RIGHTS};
 use cortado_protocol::client::ClientResponse;
-use cortado_protocol::outbox::OutboxStatus;
 use cortado_sdk::Error;
 
-use super::objects::ObjectMap;
 use super::rounds::Rounds;
 use crate::lock::lock;
+use crate::tables::Listed;
 
 /// Most contents that a list asks for.
 const WANTED: usize = 32;
-
-/// One version of the catalog. Cloning is cheap.
-#[derive(Clone, Debug, Default)]
-pub struct Listed {
-    /// Its number.
-    pub version: u64,
-    /// Its tables and plain views.
-    pub objects: ObjectMap,
-    /// Its streams and their views.
-    pub names: Arc<[Name]>,
-    /// The outboxes of those streams.
-    pub outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
-    /// See [`Objects::is_provisional`].
-    pub is_provisional: bool,
-    /// Since this version, no name, no plain view and no right has changed.
-    pub(crate) defined_at: u64,
-}
-
-impl From<Objects> for Listed {
-    fn from(Objects { version, objects, names, is_provisional }: Objects) -> Self {
-        let objects = objects.into();
-        let (names, outboxes) = (names.into(), Arc::default());
-        Self { version, objects, names, outboxes, is_provisional, defined_at: version }
-    }
-}
-
-impl Listed {
-    /// About how much memory it takes.
-    pub(crate) fn bytes(&self) -> usize {
-        self.objects.bytes() + 256 * self.names.len()
-    }
-}
-
-/// Whether the names of a list have a stream that takes events.
-pub(crate) fn is_running(names: &[Name], stream: JobId) -> bool {
-    names
-        .binary_search_by_key(&NameId::of(stream), |name| name.id)
-        .is_ok_and(|at| names[at].state == NameState::Live)
-}
 
 /// The latest list of the catalog, and the rounds in which statements confirm it.
 #[derive(Default)]

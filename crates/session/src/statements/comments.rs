@@ -4,10 +4,10 @@ use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
-use crate::names::target_table;
-use crate::plain_view::PlainView;
+use super::names::target_table;
 use crate::tables::definition_of;
 use crate::tables::extras::Comments;
+use crate::views::plain::PlainView;
 use crate::{Answer, Kind, Run};
 
 pub(super) async fn comment(

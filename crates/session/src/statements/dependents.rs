@@ -12,10 +12,10 @@ use cortado_sdk::Error;
 
 use super::plain_views::{check_views, has_dependents, may_see};
 use crate::Run;
-use crate::plain_view::{PlainView, have_one_origin};
+use crate::context::work::{PLAN, all_of, work_of};
 use crate::planner::pins::{pin_views, pins_of};
 use crate::tables::definition_of;
-use crate::work::{PLAN, all_of, work_of};
+use crate::views::plain::{PlainView, have_one_origin};
 
 /// A plain view that reads some streams or materialized views.
 struct Reader {

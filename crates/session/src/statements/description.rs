@@ -13,15 +13,15 @@ use cortado_stream::Column;
 
 use super::effects::perform;
 use super::execute;
+use super::names::{check_target, target_table};
 use super::qualifying::qualify;
-use crate::answer::{Answer, Stage};
-use crate::input::{InputWriter, fields_for};
-use crate::local::scratch::TemporaryFiles;
-use crate::names::{check_target, target_table};
-use crate::rows::RowsWriter;
+use crate::context::input::{InputWriter, fields_for};
+use crate::context::with_scope::{EarlierParts, WithScope};
+use crate::context::work::work_of;
+use crate::files::scratch::TemporaryFiles;
+use crate::results::answer::{Answer, Stage};
+use crate::results::rows::RowsWriter;
 use crate::tables::clauses_of;
-use crate::with_scope::{EarlierParts, WithScope};
-use crate::work::work_of;
 use crate::{Kind, Run, StatementContext, Transaction};
 
 /// The name under which the queries of a change read its table or its stream.

@@ -10,12 +10,12 @@ use cortado_protocol::catalog::Keys;
 use cortado_protocol::{JobId, content_hash};
 use cortado_sdk::Error;
 
+use super::names::target_table;
 use super::sequences::numbers::{NEXT, advance, numbered};
 use super::sequences::sequence_named;
 use super::tables::update::count_rows;
-use crate::names::target_table;
+use crate::context::work::work_of;
 use crate::runner::effects::Asked;
-use crate::work::work_of;
 use crate::{Run, StatementContext};
 
 /// The statement with the values of its calls; `None` if it has none. If it is only described, these are nulls.

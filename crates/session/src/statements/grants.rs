@@ -4,9 +4,8 @@ use cortado_engine::sql::{CURRENT_USER, Grant, Granted, Privileges, SqlState};
 use cortado_protocol::catalog::Keys;
 use cortado_sdk::Error;
 
-use crate::names::undefined;
 use crate::planner::snapshots::no_such_snapshot;
-use crate::relation::Relation;
+use crate::transaction::relation::Relation;
 use crate::{Answer, Kind, Run};
 use cortado_rights::{Access, Acl, Rights};
 
@@ -112,7 +111,7 @@ async fn relations_of(
         }
         _ => match run.txn.relation(name).await? {
             Some(relation) => relation,
-            None => return undefined(run.txn, Kind::Table, name).await,
+            None => return run.txn.undefined(Kind::Table, name).await,
         },
     }])
 }

@@ -4,12 +4,12 @@ use cortado_engine::sql::{IndexKind, NewIndex, PUBLIC, Query, SqlState, TEMPORAR
 use cortado_protocol::catalog::{Keys, Object, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
+use super::names::target_table;
 use super::tables::constraints::{
     add_index, drop_indexes, release_keys, rename_constraint, taken_names,
 };
-use crate::names::target_table;
+use crate::context::work::work_of;
 use crate::tables::{Extras, Table};
-use crate::work::work_of;
 use crate::{Answer, Run};
 
 pub(super) async fn create_index(

@@ -8,14 +8,14 @@ use cortado_engine::sql::{
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
-use crate::names::{
+use super::names::{
     check_lasting, drop_temporary, hand_over, note_owner, nothing_to_drop, replaced, take_name,
 };
-use crate::plain_view::PlainView;
+use crate::context::work::{PLAN, all_of, columns_of, work_of};
 use crate::planner::pins::pins_of;
 use crate::tables::definition_of;
 use crate::transaction::links::Dropped;
-use crate::work::{PLAN, all_of, columns_of, work_of};
+use crate::views::plain::PlainView;
 use crate::{Answer, Kind, Run, Transaction};
 use cortado_rights::Rights;
 

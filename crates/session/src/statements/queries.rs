@@ -9,12 +9,12 @@ use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
 use crate::Run;
-use crate::answer::{Answer, Stage};
+use crate::context::work::{PLAN, columns_of, work_of};
+use crate::files::staging::Staging;
 use crate::job::{Job, Purpose};
-use crate::rows::{Rows, type_name};
+use crate::results::answer::{Answer, Stage};
+use crate::results::rows::{Rows, type_name};
 use crate::runner::jobs::detach_job;
-use crate::staging::Staging;
-use crate::work::{PLAN, columns_of, work_of};
 
 pub(crate) const BEGINS_AGAIN: &str = "a value does not fit the type that was guessed, so the statement begins again, with the types of all rows";
 

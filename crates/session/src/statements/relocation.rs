@@ -7,15 +7,15 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Content, Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
+use super::names::{make_room, nothing_to_drop, take_name};
 use super::schemas::check_new_owner;
 use super::streams::rename_stream;
 use super::views::alter::rename_view;
 use super::views::successors::changed_view;
-use crate::names::{make_room, nothing_to_drop, take_name};
-use crate::plain_view::PlainView;
-use crate::relation::Relation;
 use crate::tables::extras::companion_name;
 use crate::tables::{Table, definition_of, table_of_companion};
+use crate::transaction::relation::Relation;
+use crate::views::plain::PlainView;
 use crate::{Answer, Kind, Run, Transaction};
 use cortado_rights::{Access, Acl, Principal, Target};
 

@@ -7,8 +7,8 @@ use cortado_sdk::Error;
 
 use super::grants::name_of;
 use super::plain_views::{check_views, has_dependents};
-use crate::relation::Relation;
 use crate::transaction::links::Dropped;
+use crate::transaction::relation::Relation;
 use crate::{Answer, Run};
 use cortado_rights::{Access, Acl, Rights, Target};
 

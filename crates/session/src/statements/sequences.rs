@@ -7,8 +7,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
+use super::names::{make_room, take_name, target_table};
 use super::plain_views::drop_objects;
-use crate::names::{make_room, take_name, target_table};
 use crate::system::Layout;
 use crate::tables::Table;
 use crate::tables::position::Position;

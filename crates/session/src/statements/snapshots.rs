@@ -1,6 +1,7 @@
 //! `CREATE SNAPSHOT`, `DROP SNAPSHOT` and `SHOW SNAPSHOTS`.
 
 pub(super) mod holders;
+pub(crate) mod keeping;
 mod months;
 mod streams;
 
@@ -16,15 +17,15 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 use cortado_sdk::terms;
 
+use self::keeping::keeping_views;
 use self::streams::copy_stream;
 use self::streams::removals_of;
 use super::plain_views::has_dependents;
 use crate::planner::pins::resolve_plain_view;
 use crate::planner::snapshots::no_such_snapshot;
-use crate::snapshot::{Definition, Member, Snapshot};
 use crate::tables::definition_of;
+use crate::transaction::stored_snapshot::{Definition, Member, Snapshot};
 use crate::views::directory::Directory;
-use crate::views::keeping::keeping_views;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, StatementContext, Transaction};
 use cortado_rights::Access;

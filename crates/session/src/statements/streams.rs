@@ -2,6 +2,7 @@
 
 pub(super) mod changed;
 pub(super) mod correct;
+pub(crate) mod files;
 pub(super) mod insert;
 mod retention;
 pub(super) mod warnings;
@@ -20,14 +21,14 @@ use cortado_sdk::{Error, requests};
 use self::retention::warn_of_dropped_windows;
 use super::checks::new_checks;
 use super::dependents::{NewColumns, check_readers, drop_readers};
-use super::views::retype::widen_views;
-use super::views::successors::ChangedView;
-use crate::names::{
+use super::names::{
     check_new_name, claim_name, free_name, has_twin, may_create, not_created, nothing_to_drop,
     warn_if_hidden,
 };
+use super::views::retype::widen_views;
+use super::views::successors::ChangedView;
 use crate::planner::pins::pin_views;
-use crate::sources::EVENTS_OF;
+use crate::planner::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run};

@@ -6,11 +6,11 @@ use cortado_protocol::rights::Right;
 use cortado_protocol::stream::LetterFilter;
 use cortado_sdk::{Error, requests};
 
+use super::names::target_table;
 use super::snapshots::holders::warn_of_snapshots;
 use super::tables::compaction::purge;
-use crate::names::target_table;
+use crate::context::work::PLAN;
 use crate::tables::table_of_companion;
-use crate::work::PLAN;
 use crate::{Answer, Kind, Run, streams};
 
 pub(crate) async fn vacuum(run: &mut Run<'_>, name: Option<&str>) -> Result<Answer, Error> {

@@ -18,12 +18,12 @@ use self::alter::replace_view;
 use self::definition::{check_frozen, define_view, draft_view};
 use self::successors::{changed_view, check_webhook};
 use super::dependents::drop_readers;
-use crate::names::{
+use super::names::{
     check_new_name, free_name, has_twin, may_create, not_created, nothing_to_drop, warn_if_hidden,
 };
 use crate::planner::pins::resolve_plain_view;
+use crate::planner::sources::StreamSource;
 use crate::runner::staleness::outdated;
-use crate::sources::StreamSource;
 use crate::views::named::NamedView;
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run};

@@ -12,10 +12,10 @@ use cortado_engine::sql::{CHANGED_BY, SqlState, With, WithPart};
 use cortado_protocol::catalog::Keys;
 use cortado_sdk::{Error, Reply};
 
+use super::names::target_table;
 use super::tables::update::check_matched_once;
-use crate::names::target_table;
+use crate::context::with_scope::{EarlierParts, WithScope};
 use crate::tables::Table;
-use crate::with_scope::{EarlierParts, WithScope};
 use crate::{Answer, Kind, Run, StatementContext};
 
 /// Runs any statement.

@@ -17,7 +17,8 @@ use cortado_stream::{StreamPlan, time_text};
 
 use super::events::{Effect, Event};
 use super::events::{INDEXED, too_many};
-use crate::{lock, temporary};
+use crate::lock;
+use crate::results::temporary;
 
 /// A transaction can bring back the keys that it has deleted with its first so many events.
 const TOMBSTONES: u64 = 200_000;

@@ -9,7 +9,7 @@ use cortado_sdk::Error;
 use cortado_stream::{Columns, Decoder};
 
 use super::events::Event;
-use crate::local::scratch::TemporaryFiles;
+use crate::files::scratch::TemporaryFiles;
 use crate::local::{add_block, failed};
 
 /// A part that is being written.

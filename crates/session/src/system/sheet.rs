@@ -12,8 +12,8 @@ use cortado_protocol::part::{Part, PartId, PartKind};
 use cortado_sdk::Error;
 
 use super::layout::Layout;
-use crate::csv::write_row;
 use crate::local;
+use crate::results::csv::write_row;
 
 /// The rows of a relation while they are written.
 pub(crate) struct Sheet {

@@ -10,12 +10,12 @@ use cortado_protocol::catalog::{
 use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
 
+use super::Listed;
+use super::ObjectMap;
 use super::deferrals::Deferrals;
+use super::is_running;
 use super::table::Table;
 use super::temporary::TemporaryTables;
-use crate::shared::Listed;
-use crate::shared::ObjectMap;
-use crate::shared::is_running;
 use cortado_rights::Target;
 
 /// Nobody else sees its changes before the commit.

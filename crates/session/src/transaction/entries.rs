@@ -14,12 +14,12 @@ use cortado_stream::{Column, implied_columns};
 use futures_util::{StreamExt, stream};
 
 use super::Transaction;
-use crate::plain_view::PlainView;
-use crate::shared::Listed;
 use crate::system::{Entry, Holders, Layout, Schema, Shape, Shapes};
+use crate::tables::Listed;
 use crate::tables::position::Position;
 use crate::tables::{Extras, definition_of};
 use crate::views::named::{NamedStream, NamedView};
+use crate::views::plain::PlainView;
 use crate::{Kind, Port};
 
 /// Definitions of streams or views that are fetched at the same time.

@@ -1,4 +1,4 @@
-//! A transaction as a member of a [group](crate::group).
+//! A transaction as a member of a [group](crate::shared::group).
 //!
 //! The group waits for no other node while its members take turns. It begins at the version that one node has applied, and
 //! takes the ids of its events for new. The leader checks the ids while it stores the draft, and the commit validates the rest.
@@ -15,9 +15,9 @@ use futures_util::future::{try_join_all, try_join3};
 use super::Transaction;
 use super::commit::settle;
 use crate::Port;
-use crate::draft::{Assumed, Draft, Member, Saved};
-use crate::group::{Fate, Group, Lead, Outcome};
 use crate::remote::catalog::{refusal, unknown_outcome};
+use crate::shared::draft::{Assumed, Draft, Member, Saved};
+use crate::shared::group::{Fate, Group, Lead, Outcome};
 use crate::streams::lines::key_of;
 use crate::streams::outbox;
 use crate::tables::CatalogTransaction;

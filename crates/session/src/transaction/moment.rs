@@ -16,10 +16,11 @@ use futures_util::future::{join_all, try_join_all};
 
 use super::Transaction;
 use crate::Listener;
-use crate::shared::{Reach, is_running};
+use crate::remote::snapshots;
+use crate::shared::Reach;
 use crate::streams::outbox;
+use crate::tables::is_running;
 use crate::views::named::{NamedStream, OpenView};
-use crate::views::snapshots;
 
 impl Transaction {
     /// Lists the catalog, and pins the streams that were ahead of the last attempt.

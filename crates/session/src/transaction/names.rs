@@ -9,8 +9,8 @@ use cortado_protocol::catalog::{Object, ObjectKind, schema_of};
 use cortado_sdk::{Error, requests};
 
 use super::Transaction;
+use super::relation::Relation;
 use crate::Kind;
-use crate::relation::Relation;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use cortado_rights::{Access, Target};
@@ -243,6 +243,11 @@ impl Transaction {
     pub(crate) async fn check_missing(&mut self, name: &str) -> Result<(), Error> {
         self.access().await?.check_usage(name)?;
         self.check_complete().await
+    }
+
+    /// Fails because nothing of this kind has a name.
+    pub(crate) async fn undefined<T>(&mut self, kind: Kind, name: &str) -> Result<T, Error> {
+        Err(Error::coded(SqlState::UNDEFINED_TABLE, self.missing_message(kind, name).await?))
     }
 
     /// The message for a name that nothing of this kind has.

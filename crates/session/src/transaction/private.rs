@@ -13,7 +13,7 @@ use cortado_protocol::part::PartKind;
 use cortado_sdk::Error;
 
 use super::Transaction;
-use crate::local::scratch::TemporaryFiles;
+use crate::files::scratch::TemporaryFiles;
 use crate::remote::blocks;
 use crate::tables::TemporaryTables;
 

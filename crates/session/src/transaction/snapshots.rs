@@ -11,8 +11,8 @@ use cortado_sdk::Error;
 use serde_json::json;
 
 use super::Transaction;
+use super::stored_snapshot::{Definition, Snapshot};
 use crate::remote::blocks;
-use crate::snapshot::{Definition, Snapshot};
 use crate::{Kind, local, terms};
 use cortado_rights::Target;
 

@@ -14,7 +14,7 @@ use cortado_protocol::view::ViewId;
 use cortado_sdk::{Error, Requests};
 
 use super::named::{NamedStream, NamedView};
-use crate::plain_view::have_one_origin;
+use super::plain::have_one_origin;
 use cortado_rights::{Access, Principal};
 
 /// The streams and views at one moment, as a principal finds them.

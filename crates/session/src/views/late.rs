@@ -14,7 +14,7 @@ pub(crate) fn of_view(name: &str, view: &View, range: &KeyRange, cut: &Snapshot)
 }
 
 /// Whether the windows of a range may have events of these times.
-pub(super) fn reaches(view: &View, range: &KeyRange, times: &Range<i64>) -> bool {
+pub(crate) fn reaches(view: &View, range: &KeyRange, times: &Range<i64>) -> bool {
     let (first, last) = range.windows;
     (times.start == i64::MIN || view.first_open(times.start) <= last)
         && view.first_whole(times.end).is_none_or(|whole| first < whole)

@@ -13,7 +13,6 @@ use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
 
 use super::requests as views;
-use crate::streams;
 use cortado_rights::Kind;
 use cortado_rights::Target;
 
@@ -122,7 +121,7 @@ impl NamedStream {
         let (spec, rules) = requests::spec_and_rules(cluster, self.job()).await?;
         let plan = StreamPlan::parse_under(&spec.plan_toml, rules)
             .map_err(|error| unreadable(error.message))?;
-        let (set, files) = match streams::schemas(cluster, self.job()).await {
+        let (set, files) = match cortado_sdk::streams::schemas(cluster, self.job()).await {
             Ok((set, files)) => (Some(set), files),
             Err(Error::NotFound(_)) => (None, Vec::new()),
             Err(error) => return Err(error),

@@ -12,7 +12,7 @@ use cortado_protocol::view::{PageRequest, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use super::requests as views;
-use crate::local::scratch::TemporaryFiles;
+use crate::files::scratch::TemporaryFiles;
 use crate::port::Port;
 
 /// Pages beyond so many bytes are kept in a temporary file.

@@ -12,7 +12,7 @@ use cortado_sdk::{Error, Requests};
 use crate::listener::{Event, Listener};
 
 /// Pause between two looks at a view that is being filled.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// A change that has waited for another one finds its view replaced. It begins again, and looks the name up anew.
 pub(crate) fn stale_if_gone(error: Error) -> Error {

@@ -11,11 +11,11 @@ use crate::lock::lock;
 use crate::planner::Lookup;
 use crate::planner::definers::{AS, add_plain_view};
 use crate::planner::lookup::{add_cached, begin_lookup};
+use crate::planner::sources::Sources;
 use crate::planner::system::context_of;
 use crate::planner::wanted::Wanted;
 use crate::planner::wanted::searched;
 use crate::shared::briefs::{Known, Template, Verdict};
-use crate::sources::Sources;
 use crate::system::Layout;
 use crate::{Run, StatementContext};
 

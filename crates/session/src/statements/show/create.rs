@@ -12,13 +12,12 @@ use cortado_sdk::Error;
 use cortado_stream::{SchemaSet, statement_of, with_options};
 
 use super::meaning::{needed, under};
-use crate::names::undefined;
+use crate::context::work::columns_of;
 use crate::planner::pins::resolve_plain_view;
 use crate::planner::wanted::Wanted;
 use crate::tables::Table;
 use crate::tables::extras::{Identity, column_list};
 use crate::views::options;
-use crate::work::columns_of;
 use crate::{Answer, Run, StatementContext};
 
 pub(crate) async fn show_create(
@@ -63,7 +62,7 @@ pub(crate) async fn show_create(
     if statement.is_none() {
         let wanted = shown.into();
         let Some(kind) = run.txn.kind_of(name).await?.filter(|kind| *kind != wanted) else {
-            return undefined(run.txn, wanted, name).await;
+            return run.txn.undefined(wanted, name).await;
         };
         let message = format!("'{name}' is a {kind}; write SHOW CREATE {}", kind.keywords());
         return Err(Error::coded(SqlState::WRONG_KIND, message));

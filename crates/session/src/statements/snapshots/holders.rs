@@ -9,7 +9,7 @@ use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
 use super::streams::removals_of;
-use crate::snapshot::{Member, Snapshot};
+use crate::transaction::stored_snapshot::{Member, Snapshot};
 use crate::{Kind, Run, Transaction};
 
 /// Warns of the snapshots with deleted rows of a table or a stream, or of anything.

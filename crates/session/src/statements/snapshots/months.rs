@@ -7,8 +7,8 @@ use cortado_protocol::part::{Part, PartId};
 use cortado_sdk::Error;
 
 use crate::Run;
-use crate::snapshot::{Member, Snapshot};
 use crate::tables::{Step, Table};
+use crate::transaction::stored_snapshot::{Member, Snapshot};
 
 /// A part for each month is worth its place in the catalog if it has about so many bytes.
 const MONTH_BYTES: u64 = 256 << 10;

@@ -15,20 +15,20 @@ use cortado_stream::hidden_columns;
 use futures_util::future::try_join;
 
 use super::months::{add_shared, by_months};
+use crate::context::work::prepare_again;
 use crate::listener::{Event, Warnings};
 use crate::planner::lookup::add_stream;
+use crate::planner::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::planner::wanted::Wanted;
+use crate::planner::{copies, gaps};
 use crate::runner::copies::pack_view;
 use crate::runner::ready::Ready;
 use crate::runner::staleness::doubts_of;
 use crate::shared::Reach;
-use crate::snapshot::{EventForm, Member, Snapshot};
-use crate::sources::{Sources, lacks_of_stream, lacks_of_view};
 use crate::tables::Table;
+use crate::transaction::stored_snapshot::{EventForm, Member, Snapshot};
 use crate::views::named::NamedStream;
 use crate::views::pages::Pages;
-use crate::views::{copies, gaps};
-use crate::work::prepare_again;
 use crate::{Kind, Run, StatementContext, Transaction, streams};
 
 /// The name of the jobs that write a snapshot's parts.

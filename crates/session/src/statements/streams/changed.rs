@@ -11,9 +11,9 @@ use cortado_sdk::publisher::{newest_rules, now_ms};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
-use crate::draft::NewEvents;
-use crate::local::scratch::TemporaryFiles;
-use crate::names::check_target;
+use crate::files::scratch::TemporaryFiles;
+use crate::shared::draft::NewEvents;
+use crate::statements::names::check_target;
 use crate::statements::tables::returning::returned_rows;
 use crate::streams::events::{Event, Events, Form, Validator};
 use crate::streams::lines::Lines;

@@ -11,7 +11,7 @@ use cortado_stream::parse_time;
 use cortado_stream::time_text;
 
 use super::changed::{ChangedStream, into_table, new_part};
-use crate::sources::EVENTS_OF;
+use crate::planner::sources::EVENTS_OF;
 use crate::streams::events::{Events, Form};
 use crate::streams::lines::Taken;
 use crate::streams::typed::Packer;

@@ -11,14 +11,14 @@ use cortado_stream::Column;
 
 use super::changed::ChangedStream;
 use super::correct::upsert;
-use crate::input::Input;
-use crate::snapshot::EventForm;
-use crate::sources::EVENTS_OF;
+use super::files::{target_by_name, target_column};
+use crate::context::input::Input;
+use crate::context::work::work_of;
+use crate::planner::sources::EVENTS_OF;
 use crate::streams::events::{Effect, Events, Form};
-use crate::streams::files::{target_by_name, target_column};
 use crate::streams::lines::Taken;
+use crate::transaction::stored_snapshot::EventForm;
 use crate::views::named::StreamSchema;
-use crate::work::work_of;
 use crate::{Answer, Kind, Rows, Run, StatementContext};
 
 pub(crate) async fn insert_events(

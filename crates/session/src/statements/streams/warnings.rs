@@ -8,18 +8,19 @@ use cortado_protocol::view::{
 };
 use cortado_sdk::Error;
 
-use crate::names::undefined;
+use crate::planner::copies;
+use crate::planner::sources::lacks_of_view;
+use crate::remote::snapshots;
 use crate::shared::Reach;
-use crate::sources::lacks_of_view;
 use crate::statements::views::successors::{ChangedView, own_view};
 use crate::views::named::{NamedStream, OpenView};
-use crate::views::{copies, late, requests as views, snapshots};
+use crate::views::{late, requests as views};
 use crate::{Answer, Kind, Run, streams};
 
 /// Ends the warnings of late events and of conflicts, for a stream and all its views.
 pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
     let Some(stream) = run.txn.streams().await?.1.stream(name) else {
-        return undefined(run.txn, Kind::Stream, name).await;
+        return run.txn.undefined(Kind::Stream, name).await;
     };
     let warnings = |cut: &Snapshot| late::of_stream(name, &ALL_TIMES, cut);
     acknowledge(run, &stream, None, warnings).await?;
@@ -29,7 +30,7 @@ pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<
 /// Ends the warnings of what a view alone lacks.
 pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
     let Some(ChangedView { named, open }) = own_view(run, name).await? else {
-        return undefined(run.txn, Kind::View, name).await;
+        return run.txn.undefined(Kind::View, name).await;
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
     let left = acknowledge(run, &named.stream, Some(&open), warnings).await?;

@@ -16,14 +16,16 @@ use super::constraints::{
 use super::identity::{
     STAGED, add_identity, default_to_sequence, drop_sequences_of, numbers, stop_numbering,
 };
-use crate::names::{check_free_temporary, make_room, nothing_to_drop, take_name, target_table};
+use crate::context::work::{PLAN, unrounded};
 use crate::runner::writes::warn_of_values;
 use crate::statements::checks::{add_checks, drop_check, no_constraint};
+use crate::statements::names::{
+    check_free_temporary, make_room, nothing_to_drop, take_name, target_table,
+};
 use crate::statements::plain_views::{check_meanings, check_views};
 use crate::statements::relocation::follow;
 use crate::statements::sequences::renumber;
 use crate::tables::{Step, Table};
-use crate::work::{PLAN, unrounded};
 use crate::{Answer, Kind, Run, StatementContext};
 
 /// Most columns, with the dropped ones.

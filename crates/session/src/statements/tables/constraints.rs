@@ -8,7 +8,6 @@ use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
 use cortado_sdk::Error;
 
 use super::integrity::{check_all_rows, keyed_by, update_index};
-use crate::names::undefined;
 use crate::statements::plain_views::may_see;
 use crate::tables::Table;
 use crate::tables::delta::Delta;
@@ -177,7 +176,7 @@ pub(super) async fn add_foreign_key(
         .filter(|object| object.exists && object.kind == ObjectKind::Table);
     let Some(found) = found else {
         let Some(kind) = run.txn.kind_of(&name).await? else {
-            return undefined(run.txn, Kind::Table, &name).await;
+            return run.txn.undefined(Kind::Table, &name).await;
         };
         return Err(Error::coded(
             SqlState::WRONG_KIND,

@@ -19,21 +19,21 @@ use super::identity::{STAGED, numbers_for, unnumbered};
 use super::integrity::follow_changes;
 use super::replacing::{Replaced, check_keys, replace_rows, store_table};
 use super::returning::returned_rows;
+use crate::context::work::columns_of;
 use crate::context::{Rest, StatementContext};
 use crate::job::{Job, Purpose};
 use crate::listener::Warnings;
-use crate::names::{
-    drop_temporary, hand_over, make_room, make_temporary_room, replaced, take_name, target_table,
-};
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
 use crate::runner::writes::{is_refused, warn_of_values};
 use crate::statements::checks::add_checks;
 use crate::statements::heap::apart;
+use crate::statements::names::{
+    drop_temporary, hand_over, make_room, make_temporary_room, replaced, take_name, target_table,
+};
 use crate::statements::plain_views::check_views;
 use crate::tables::delta::Delta;
 use crate::tables::{Table, WrittenOrder};
-use crate::work::columns_of;
 use crate::{Answer, Run};
 
 pub(crate) async fn create_table(run: &mut Run<'_>, new: &NewTable) -> Result<Answer, Error> {

@@ -15,10 +15,10 @@ use cortado_protocol::catalog::Keys;
 use cortado_sdk::Error;
 
 use super::replacing::{replace_rows, store_table};
+use crate::context::work::work_of;
 use crate::tables::delta::{Changed, DELTA, Delta, Side};
 use crate::tables::extras::{ForeignKey, Index, are_same_columns, column_list};
 use crate::tables::{Step, Table};
-use crate::work::work_of;
 use crate::{Run, StatementContext};
 
 /// The name under which a check reads a table.

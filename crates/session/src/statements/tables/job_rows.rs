@@ -7,9 +7,9 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
+use crate::context::work::work_of;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
-use crate::work::work_of;
 use crate::{Run, Transaction};
 
 /// The table that a job has created, or that has rows which the job has inserted.

@@ -8,11 +8,11 @@ use cortado_sdk::Error;
 
 use super::compaction::merge_parts;
 use crate::Run;
+use crate::context::work::work_of;
 use crate::runner::writes::warn_of_values;
 use crate::tables::delta::Delta;
 use crate::tables::key_steps::DeltaStep;
 use crate::tables::{Step, Table, compaction};
-use crate::work::work_of;
 
 /// What an update or a deletion has done.
 pub(super) struct Replaced {

@@ -16,9 +16,9 @@ use serde::Deserialize;
 use super::insert::{add_rows, create_with};
 use crate::context::Rest;
 use crate::job::loaded;
-use crate::names::make_room;
 use crate::runner::Intake;
 use crate::runner::writes::{check_values, forgotten, warn_of_values};
+use crate::statements::names::make_room;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Run, StatementContext};
@@ -26,7 +26,7 @@ use crate::{Answer, Run, StatementContext};
 /// Commits the statement of a job that is done, and whose client was stopped.
 pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Error> {
     let (plan, done) = run.txn.remote()?.result_of(job).await?;
-    crate::rejects::check(&done.receipt, run.cx.env.max_rejects)?;
+    crate::runner::rejects::check(&done.receipt, run.cx.env.max_rejects)?;
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);
     loop {

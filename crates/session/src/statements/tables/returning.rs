@@ -5,8 +5,8 @@ use cortado_engine::sql::{Change, SqlError, SqlState, Statement};
 use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
+use crate::context::work::{PLAN, work_of};
 use crate::tables::{Table, WrittenOrder};
-use crate::work::{PLAN, work_of};
 use crate::{Answer, Rows, Run, StatementContext};
 
 /// The answer of a statement with `RETURNING` that has changed the rows in these parts. A change inside

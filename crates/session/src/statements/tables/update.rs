@@ -10,10 +10,10 @@ use cortado_sdk::Error;
 use super::integrity::{first_row, follow_changes};
 use super::replacing::{Replaced, replace_rows, store_table};
 use super::returning::returned_rows;
-use crate::names::{check_target, target_table};
+use crate::context::work::work_of;
+use crate::statements::names::{check_target, target_table};
 use crate::statements::sequences::renumber;
 use crate::tables::{Table, clauses_of};
-use crate::work::work_of;
 use crate::{Answer, Kind, Run};
 
 pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<Answer, Error> {

@@ -13,8 +13,8 @@ use cortado_sdk::Error;
 
 use super::definition::{check_frozen, define_view, draft_view};
 use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
-use crate::names::{check_new_name, claim_name, undefined};
 use crate::statements::dependents::{NewColumns, check_readers, pin_readers};
+use crate::statements::names::{check_new_name, claim_name};
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -24,7 +24,7 @@ pub(crate) async fn alter_view(
     change: &ViewChange,
 ) -> Result<Answer, Error> {
     let Some(old) = changed_view(run, name).await? else {
-        return undefined(run.txn, Kind::View, name).await;
+        return run.txn.undefined(Kind::View, name).await;
     };
     let (port, named) = (Arc::clone(&run.txn.remote()?.port), &old.named);
     match change {

@@ -7,10 +7,10 @@ use cortado_protocol::catalog::schema_of;
 use cortado_sdk::Error;
 
 use crate::Run;
-use crate::names::check_lasting;
-use crate::sources::StreamSource;
+use crate::context::work::{not_planned, unrounded};
+use crate::planner::sources::StreamSource;
+use crate::statements::names::check_lasting;
 use crate::views::options::FROZEN;
-use crate::work::{not_planned, unrounded};
 
 /// Plans the query of a view. Returns its stream, too.
 pub(super) async fn draft_view(

@@ -10,8 +10,8 @@ use cortado_engine::view::{Heir, View};
 use cortado_sdk::Error;
 
 use super::successors::{ChangedView, Successor, changed_view, install_successor};
+use crate::planner::sources::KEYS_OF;
 use crate::remote::catalog::unknown_outcome;
-use crate::sources::KEYS_OF;
 use crate::tables::clauses_of;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Run};

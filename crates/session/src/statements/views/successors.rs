@@ -9,8 +9,9 @@ use cortado_protocol::view::{KeyRange, Succession, ViewOptions, ViewRequest};
 use cortado_sdk::Error;
 use cortado_stream::time_text;
 
+use crate::planner::gaps;
 use crate::views::named::{NamedStream, NamedView, OpenView};
-use crate::views::{gaps, requests};
+use crate::views::requests;
 use crate::{Kind, Port, Run, streams, terms};
 
 /// A view that a statement may change.

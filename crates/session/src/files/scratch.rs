@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::lock::lock;
 use crate::port::Port;
-use crate::temporary::Charge;
+use crate::results::temporary::Charge;
 
 /// A brief job is given up once it has made so many chunks and has taken so long. The time alone may be that of others.
 const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
@@ -25,9 +25,9 @@ const BRIEF_STEPS: usize = 384 << 10;
 /// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
 #[derive(Clone)]
 pub(crate) struct TemporaryFiles {
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The files count against its share.
-    pub(super) port: Option<Arc<dyn Port>>,
+    pub(crate) port: Option<Arc<dyn Port>>,
     is_given_up: Arc<AtomicBool>,
     /// Why the share has taken no more.
     refusal: Arc<Mutex<Option<Error>>>,
@@ -36,7 +36,7 @@ pub(crate) struct TemporaryFiles {
 }
 
 /// Gives up a job when it is dropped.
-pub(super) struct GiveUp(pub(super) TemporaryFiles);
+pub(crate) struct GiveUp(pub(crate) TemporaryFiles);
 
 impl Drop for GiveUp {
     fn drop(&mut self) {
@@ -92,11 +92,11 @@ impl TemporaryFiles {
     }
 
     /// Fails once the job is given up.
-    pub(super) fn check_wanted(&self) -> Result<(), Error> {
+    pub(crate) fn check_wanted(&self) -> Result<(), Error> {
         if self.is_given_up() { Err(cancelled()) } else { Ok(()) }
     }
 
-    pub(super) fn is_given_up(&self) -> bool {
+    pub(crate) fn is_given_up(&self) -> bool {
         self.is_given_up.load(Ordering::Relaxed)
     }
 

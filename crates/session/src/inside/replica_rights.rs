@@ -8,7 +8,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::Caller;
 use cortado_sdk::Error;
 
-use crate::inside::Inside;
+use super::Inside;
 use crate::lock::lock;
 use crate::stream_rights::StreamRights;
 use crate::tables::definition_of;

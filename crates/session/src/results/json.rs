@@ -8,8 +8,8 @@ use cortado_engine::{ResultValue, Type, instant};
 use cortado_sdk::Error;
 use serde_json::json;
 
-use crate::report::Report;
-use crate::row::Row;
+use super::report::Report;
+use super::row::Row;
 
 /// Writes the rows of a report. A column of numbers is one of texts if any of them has more digits than a double
 /// holds: most programs would round it unseen.

@@ -7,9 +7,9 @@ use cortado_sdk::terms;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
-use super::named::NamedStream;
 use crate::Port;
 use crate::streams::outbox;
+use crate::views::named::NamedStream;
 
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 

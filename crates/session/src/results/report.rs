@@ -10,8 +10,8 @@ use cortado_engine::csv::ResultRow;
 use cortado_engine::{ColumnType, ResultValue, Type, TypedRows};
 use cortado_sdk::Error;
 
-use crate::csv;
-use crate::row::{Cursor, Row};
+use super::csv;
+use super::row::{Cursor, Row};
 
 /// A report as CSV, or as typed columns.
 pub struct Report<'p> {

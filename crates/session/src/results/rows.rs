@@ -10,12 +10,13 @@ use cortado_protocol::JobId;
 use cortado_sdk::Error;
 use tempfile::NamedTempFile;
 
-use crate::csv::{self, Csv, CsvWriter, write_row};
+use super::csv;
+use super::csv::{Csv, CsvWriter, write_row};
+use super::report::Report;
+use super::row::{Cursor, Row};
+use super::temporary;
+use super::temporary::Charge;
 use crate::port::Port;
-use crate::report::Report;
-use crate::row::{Cursor, Row};
-use crate::temporary;
-use crate::temporary::Charge;
 
 /// Rows with named and typed columns. Those of a job are kept as the CSV that its receipt names, in which an empty field
 /// is null and `""` is the empty text.

@@ -5,10 +5,10 @@ use cortado_protocol::catalog::{Keys, Name, NameId, Object, ObjectKind, schema_o
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
-use crate::relation::Relation;
-use crate::sources::Sources;
+use crate::planner::sources::Sources;
 use crate::system::Layout;
 use crate::tables::Table;
+use crate::transaction::relation::Relation;
 use crate::views::named::NamedStream;
 use crate::{Answer, Kind, Run, Transaction};
 use cortado_rights::{Acl, Target};
@@ -246,21 +246,12 @@ pub(crate) async fn nothing_to_drop(
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
     if !if_exists {
-        return undefined(run.txn, kind, name).await;
+        return run.txn.undefined(kind, name).await;
     }
     run.txn.check_missing(name).await?;
     run.txn.catalog().await?.read_names();
     run.cx.note(&format!("there is no {kind} '{name}'"));
     Ok(Answer::Unchanged)
-}
-
-/// Fails because nothing of this kind has a name.
-pub(crate) async fn undefined<T>(
-    txn: &mut Transaction,
-    kind: Kind,
-    name: &str,
-) -> Result<T, Error> {
-    Err(Error::coded(SqlState::UNDEFINED_TABLE, txn.missing_message(kind, name).await?))
 }
 
 /// Like [`make_room`], for a temporary table.
@@ -341,7 +332,7 @@ pub(crate) async fn target_table(
         None if Layout::named(name).is_some() => {
             format!("'{name}' is a system relation, which can only be read")
         }
-        _ => return undefined(run.txn, Kind::Table, name).await,
+        _ => return run.txn.undefined(Kind::Table, name).await,
     };
     Err(Error::coded(SqlState::WRONG_KIND, message))
 }

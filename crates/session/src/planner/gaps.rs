@@ -11,8 +11,8 @@ use cortado_sdk::Error;
 use cortado_stream::time_text;
 
 use super::copies::Unmatched;
-use super::late::reaches;
-use super::named::OpenView;
+use crate::views::late::reaches;
+use crate::views::named::OpenView;
 
 /// Fails if a row in this range may lack an event for which the view's query has failed.
 pub(crate) fn check_whole(

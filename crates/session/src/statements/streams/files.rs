@@ -9,7 +9,7 @@ use cortado_engine::sql::{Query, StreamTarget, Target, TargetColumn, Work, quote
 use cortado_sdk::{Error, blocking};
 use cortado_stream::{Assigner, Column, Columns};
 
-use crate::work::work_of;
+use crate::context::work::work_of;
 use crate::{Rows, Run, StatementContext};
 
 /// What decides how the files are read whose values a column gets.

@@ -9,8 +9,9 @@ use tempfile::NamedTempFile;
 
 use cortado_sdk::Error;
 
+use super::temporary;
+use super::temporary::Charge;
 use crate::port::Port;
-use crate::temporary::{self, Charge};
 
 #[derive(Debug)]
 pub(crate) enum Csv {

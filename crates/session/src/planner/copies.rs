@@ -9,9 +9,9 @@ use cortado_protocol::view::{FailedEvents, ViewRequest, ViewResponse};
 use cortado_rights::Principal;
 use cortado_sdk::Error;
 
-use super::named::OpenView;
-use super::requests;
 use crate::Transaction;
+use crate::views::named::OpenView;
+use crate::views::requests;
 
 /// The events without a partner in a view whose joined table has changed.
 pub(crate) struct Unmatched {

@@ -9,8 +9,9 @@ use cortado_engine::zoned::TimeZone;
 use cortado_engine::{Block, Field, Spool, Tally, Type};
 use cortado_sdk::Error;
 
-use crate::local::{self, scratch::TemporaryFiles};
-use crate::rows::{Rows, RowsWriter};
+use crate::files::scratch::TemporaryFiles;
+use crate::local;
+use crate::results::rows::{Rows, RowsWriter};
 use crate::tables::Table;
 
 #[derive(Clone)]

@@ -12,13 +12,15 @@ use cortado_protocol::catalog::NameId;
 use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
+use super::{copies, gaps};
 use crate::listener::{Event, Listener};
 use crate::shared::Reach;
 use crate::system::Known;
 use crate::tables::Table;
+use crate::transaction::stored_snapshot;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::pages::Pages;
-use crate::views::{copies, gaps, late, requests};
+use crate::views::{late, requests};
 use crate::{StatementContext, Transaction};
 use cortado_rights::Principal;
 
@@ -73,9 +75,9 @@ pub(crate) struct Sources {
     /// Whether there is a table whose rows only this session has.
     pub(crate) has_private: bool,
     /// The snapshots whose manifests are fetched.
-    pub(crate) snapshots: BTreeMap<JobId, crate::snapshot::Snapshot>,
+    pub(crate) snapshots: BTreeMap<JobId, stored_snapshot::Snapshot>,
     /// The member of a snapshot whose whole events are wanted.
-    pub(crate) copied: Option<crate::snapshot::Member>,
+    pub(crate) copied: Option<stored_snapshot::Member>,
     /// What its system relations show.
     pub(crate) known: Option<Arc<Known>>,
 }

@@ -10,12 +10,12 @@ use cortado_protocol::view::{Snapshot, ViewId, ViewRequest, ViewResponse, ViewSt
 use cortado_sdk::{Error, Requests};
 use tokio::time::Instant;
 
-use super::named::NamedStream;
-use super::requests as views;
 use crate::listener::{Event, Listener};
 use crate::port::Port;
 use crate::shared::{Reach, Shared, round_time};
 use crate::terms;
+use crate::views::named::NamedStream;
+use crate::views::requests as views;
 
 /// A snapshot in which these views are complete; `None` if the stream or one of them was dropped.
 pub(crate) async fn take(

@@ -11,11 +11,12 @@ use cortado_protocol::limits::RECORD_BYTES;
 use cortado_sdk::{Error, blocking};
 use tempfile::TempDir;
 
-use crate::json::JsonRows;
 use crate::lock::lock;
 use crate::port::Port;
-use crate::rows::Rows;
-use crate::temporary::{self, Charge};
+use crate::results::json::JsonRows;
+use crate::results::rows::Rows;
+use crate::results::temporary;
+use crate::results::temporary::Charge;
 
 /// A temporary folder with the files of a job. It vanishes with its last clone.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use cortado_engine::Type;
 use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
-use crate::rows::Rows;
+use super::rows::Rows;
 use cortado_rights::Kind;
 use cortado_sdk::Error;
 

@@ -19,7 +19,7 @@ use cortado_protocol::catalog::{Access, Footprint, Keys};
 use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 use tokio::time::timeout;
 
-use crate::draft::Draft;
+use super::draft::Draft;
 
 /// Most members of a group.
 const MEMBERS: usize = 64;
@@ -264,7 +264,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::draft::Saved;
+    use crate::shared::draft::Saved;
 
     const PATIENCE: Duration = Duration::from_secs(1);
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use cortado_sdk::{Error, blocking};
 
-use crate::finder::{Finder, STANDARD_INPUT};
-use crate::staging::Staging;
+use super::finder::{Finder, STANDARD_INPUT};
+use super::staging::Staging;
 
 /// The name of a copy in its folder.
 const COPY: &str = "pipe";
