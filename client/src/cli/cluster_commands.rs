@@ -121,7 +121,7 @@ pub(super) async fn risk_of_forgetting(
         return Ok(None);
     }
     let others = view.members.iter().filter(|member| member.id != node);
-    let lacking = 1 + others.filter(|member| member.is_recovering()).count();
+    let lacking = 1 + others.filter(|member| member.is_recovering).count();
     let is_dead =
         view.members.iter().all(|member| member.id != node || member.state == MemberState::Down);
     Ok((is_dead && lacking >= view.min_copies.into()).then(|| {

@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use cortado_core::coordinator::{Facts, Outbox};
-use cortado_protocol::client::BatchOutcome;
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{Admission, PeerMessage, StreamAdmission, StreamNeeds};
 use cortado_protocol::{Edge, JobId, NodeId, frame};
 
 use super::Streams;
+use super::gate::Held;
 
 /// Pause between two counts of the streams' memory.
 const COUNT_EVERY: Duration = Duration::from_secs(1);
@@ -49,7 +49,7 @@ impl Streams {
             rules: plan.plan.rules(),
             sets: sets.iter().map(|(number, set)| (**number, set.rules)).collect(),
             publishers,
-            held: held.map(|held| format!("{}: {}", BatchOutcome::HELD, held.why)),
+            held: held.map(Held::refusal),
         });
         let files: Vec<_> = sets.iter().map(|(number, set)| (number, &set.files)).collect();
         let tail = frame::to_postcard(&(&plan.spec, files));

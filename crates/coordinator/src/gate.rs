@@ -26,6 +26,13 @@ pub(super) struct Held {
     pub(super) since: Duration,
 }
 
+impl Held {
+    /// What senders are told.
+    pub(super) fn refusal(&self) -> String {
+        format!("the stream takes no events: {}", self.why)
+    }
+}
+
 impl Default for Gate {
     fn default() -> Self {
         Self { bytes: 0, share: usize::MAX, held: None }

@@ -173,7 +173,7 @@ impl Relay {
         let (at, flight) = self.flight(ticket)?;
         match outcome {
             BatchOutcome::Durable { .. } => return Some(at),
-            BatchOutcome::Retry { reason } => {
+            BatchOutcome::Retry { reason } | BatchOutcome::Held { reason } => {
                 flight.missed_at = None;
                 flight.fail(now, reason);
             }

@@ -69,7 +69,7 @@ impl Port for StreamPort {
                     ErrorKind::Unavailable => error.message,
                     _ => return Err(refused_batch(error, may_have_stored)),
                 },
-                Ok(BatchOutcome::Retry { reason }) => reason,
+                Ok(BatchOutcome::Retry { reason } | BatchOutcome::Held { reason }) => reason,
                 Err(error) => error.message,
             };
             if is_held && began.elapsed() >= HELD_TIME {

@@ -365,17 +365,18 @@ pub enum BatchOutcome {
     },
     /// No node will ever accept the batch.
     Refused(ClientError),
+    /// The stream takes no events for now, so this attempt has stored nothing. Send the batch again after a pause.
+    Held {
+        /// The reason, as a sentence.
+        reason: String,
+    },
 }
 
 impl BatchOutcome {
-    /// How the reason of a `Retry` begins if the stream takes no events. Released nodes have no other way to say so,
-    /// so these bytes are part of the protocol. Only [`BatchOutcome::is_held`] reads them.
-    pub const HELD: &str = "the stream takes no events";
-
-    /// Whether the stream takes no events for now. Then this attempt has stored nothing.
+    /// Whether it is [`Self::Held`].
     #[must_use]
-    pub fn is_held(&self) -> bool {
-        matches!(self, Self::Retry { reason } if reason.starts_with(Self::HELD))
+    pub const fn is_held(&self) -> bool {
+        matches!(self, Self::Held { .. })
     }
 
     /// The outcome as one word.
@@ -383,7 +384,7 @@ impl BatchOutcome {
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Durable { .. } => "durable",
-            Self::Retry { .. } => "retry",
+            Self::Retry { .. } | Self::Held { .. } => "retry",
             Self::Refused(_) => "refused",
         }
     }
@@ -484,17 +485,8 @@ pub struct MemberView {
     pub jobs: Option<u32>,
     /// Why it is ill, as a sentence.
     pub reason: Option<String>,
-}
-
-impl MemberView {
-    /// How the reason of a recovering member begins. The view has no field for that state.
-    pub const REFILLING: &str = "being refilled";
-
-    /// Whether it may have lost acknowledged data, and counts for no quorum yet.
-    #[must_use]
-    pub fn is_recovering(&self) -> bool {
-        self.reason.as_ref().is_some_and(|reason| reason.starts_with(Self::REFILLING))
-    }
+    /// Whether it is only being refilled: it may have lost acknowledged data, and counts for no quorum yet.
+    pub is_recovering: bool,
 }
 
 /// The state of a member.

@@ -649,6 +649,7 @@ pub fn responses() -> Vec<ClientResponse> {
         generation: 9,
         jobs: Some(1),
         reason: Some("its disk".to_owned()),
+        is_recovering: false,
     };
     let cluster = ClusterView {
         cluster: "c".to_owned(),
@@ -765,6 +766,7 @@ pub fn replies() -> Vec<BatchReply> {
         BatchOutcome::Durable { copies: 2, replicas: 3, rejected: 1 },
         BatchOutcome::Retry { reason: "later".to_owned() },
         BatchOutcome::Refused(error()),
+        BatchOutcome::Held { reason: "full".to_owned() },
     ];
     outcomes.map(|outcome| BatchReply { table: 4, number: 5, outcome }).into()
 }

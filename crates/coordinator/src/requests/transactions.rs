@@ -3,7 +3,7 @@
 use cortado_core::coordinator::{Answer, Facts, Origin, Outbox};
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::outbox::{OutboxRequest, PROBES, StoredEvents};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::{ALL_TIMES, ViewResponse};
@@ -88,11 +88,9 @@ fn admit(facts: &Facts, stream: &Stream, events: &StoredEvents) -> Result<(), Cl
         _ if stream.set > Some(events.schema_set) => Err(ClientError::conflict(
             SqlState::SERIALIZATION.with("the stream was altered; nothing was stored"),
         )),
-        Some(held) if events.newest_ms.is_some() => Err(ClientError::conflict(format!(
-            "{}: {}; nothing was stored",
-            BatchOutcome::HELD,
-            held.why
-        ))),
+        Some(held) if events.newest_ms.is_some() => {
+            Err(ClientError::conflict(format!("{}; nothing was stored", held.refusal())))
+        }
         _ => match facts.too_far_ahead(events.sent_at_ms, allowed_ms)? {
             Some(ahead_ms) => Err(ClientError::bad_input(format!(
                 "the session's clock is {ahead_ms} ms ahead of the cluster's, and {allowed_ms} ms are allowed: set it right; nothing was stored"

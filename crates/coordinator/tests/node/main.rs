@@ -176,7 +176,9 @@ impl Single {
         self.wait(1);
         match self.outcome.take() {
             Some(BatchOutcome::Durable { .. }) => self.next += 1,
-            Some(BatchOutcome::Retry { reason }) => return Err(Retry { reason }),
+            Some(BatchOutcome::Retry { reason } | BatchOutcome::Held { reason }) => {
+                return Err(Retry { reason });
+            }
             other => panic!("{other:?}"),
         }
         Ok(())

@@ -464,7 +464,7 @@ fn map_events(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
     // What is committed counts in any case.
     let passes = payload.is_empty() || edge.is_correction() || edge.is_outbox();
     if let Some(reason) = known.held.clone().filter(|_| !passes) {
-        return out.answer_batch(&batch, BatchOutcome::Retry { reason });
+        return out.answer_batch(&batch, BatchOutcome::Held { reason });
     }
     let mapping = mapping(plan, edge, &batch);
     let (slots, schemas) = (usize::from(plan.spec.slots), Arc::clone(schemas));

@@ -2,7 +2,7 @@
 //! whether a member may be forgotten. The router calls these functions.
 
 use cortado_protocol::client::{
-    ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, MemberView, Overdue, RingView,
+    ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, Overdue, RingView,
 };
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
@@ -35,9 +35,12 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
             member.reason =
                 Some(format!("new, takes no roles until {needed} older members know it"));
         }
-        if member.state == MemberState::Alive && !facts.vouches(member.id) {
+        member.is_recovering = member.state == MemberState::Alive
+            && member.reason.is_none()
+            && !facts.vouches(member.id);
+        if member.is_recovering {
             let awaited = if member.id == config.node { awaited } else { &away };
-            member.reason.get_or_insert_with(|| being_refilled(awaited));
+            member.reason = Some(being_refilled(awaited));
         }
         if member.state == MemberState::Alive && !facts.may_take_roles(member.id) {
             member
@@ -78,7 +81,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
 
 fn being_refilled(awaited: &[NodeId]) -> String {
     let waits = (!awaited.is_empty()).then(|| format!("; waits for {}", names_of(awaited)));
-    format!("{}, counts for no quorum{}", MemberView::REFILLING, waits.unwrap_or_default())
+    format!("being refilled, counts for no quorum{}", waits.unwrap_or_default())
 }
 
 /// Adds the cause to the answer "unavailable", if a quorum is missing because of recovering members.

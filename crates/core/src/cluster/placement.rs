@@ -66,6 +66,7 @@ impl Members {
             generation: member.identity.generation,
             jobs: None,
             reason: reason(member),
+            is_recovering: false,
         });
         let ill = view.members.iter().filter(|member| member.state.is_unfit());
         Self {

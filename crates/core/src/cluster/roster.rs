@@ -297,6 +297,7 @@ mod tests {
             generation: *generation,
             jobs: None,
             reason: None,
+            is_recovering: false,
         };
         Members {
             known: members.iter().map(|(name, _)| node(name)).collect(),

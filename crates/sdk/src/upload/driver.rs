@@ -339,7 +339,9 @@ impl<'a> Driver<'a> {
                     self.declare_durable();
                 }
             }
-            BatchOutcome::Retry { reason } => self.defer(node, key, reason, is_held),
+            BatchOutcome::Retry { reason } | BatchOutcome::Held { reason } => {
+                self.defer(node, key, reason, is_held)
+            }
             BatchOutcome::Refused(error) => match error.kind {
                 ErrorKind::Unavailable => self.defer(node, key, error.message, is_held),
                 ErrorKind::Ended => self.phase = Phase::Closed,

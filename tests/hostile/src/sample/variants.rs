@@ -135,6 +135,7 @@ fn clusters() -> [ClusterView; 3] {
         generation: 9,
         jobs: None,
         reason: None,
+        is_recovering: false,
     };
     [MemberState::Alive, MemberState::Down, MemberState::Ill].map(|state| ClusterView {
         cluster: "prod".to_owned(),

@@ -78,6 +78,7 @@ impl Bench {
             Out::Effect(Effect::BatchReply(ticket, BatchReply { outcome, .. })) => match outcome {
                 BatchOutcome::Retry { .. } => Did::Retry(ticket),
                 BatchOutcome::Refused(error) => Did::Refuse(ticket, error.kind),
+                BatchOutcome::Held { .. } => panic!("no stream holds it"),
                 BatchOutcome::Durable { .. } => panic!("it was only mapped"),
             },
             _ => panic!("a mapper does nothing else"),

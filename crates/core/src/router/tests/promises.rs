@@ -302,6 +302,7 @@ fn a_member_that_returns_takes_no_roles_until_enough_others_know_it() {
         generation: 2,
         jobs: None,
         reason: None,
+        is_recovering: false,
     };
     let see = |bench: &mut Bench, names: &[&str]| {
         let live: Vec<_> = names.iter().map(|name| node(name)).collect();
