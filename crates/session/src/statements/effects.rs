@@ -126,7 +126,7 @@ async fn arguments(
 
 /// The first two rows.
 async fn rows_of(run: &mut Run<'_>, query: Query) -> Result<Vec<Vec<Option<String>>>, Error> {
-    Ok(run.aside().rows_aside(Query::generated(query.text + "\nLIMIT 2")).await?.values(2)?)
+    run.aside().rows_aside(Query::generated(query.text + "\nLIMIT 2")).await?.values(2)
 }
 
 async fn sequence(run: &mut Run<'_>, text: &str, any: Privileges) -> Result<JobId, Error> {
