@@ -28,13 +28,13 @@ const TOKEN: &str = "cortado_";
 /// publisher, or `out` has a profile.
 pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<PathBuf, Error> {
     if role == Role::Publisher {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "only a token can have the role publisher: cortado init token {name} --role publisher --stream NAME"
         )));
     }
     let authorities = Authorities::of_cluster(dir)?;
     if out.join(Profile::FILE).exists() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} has a profile already: choose another folder",
             out.display()
         )));
@@ -77,12 +77,12 @@ pub(crate) async fn add_token(
     expires_ms: Option<u64>,
 ) -> Result<NewToken, Error> {
     if role != Role::Publisher && !streams.is_empty() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "--stream does not limit the role {role}: use --role publisher"
         )));
     }
     if role == Role::Publisher && !(1..=Access::STREAMS).contains(&streams.len()) {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "a publisher posts to 1 to {} streams: name each with --stream NAME",
             Access::STREAMS
         )));
@@ -142,7 +142,7 @@ fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     let mut random = [0u8; 40];
     SystemRandom::new()
         .fill(&mut random)
-        .map_err(|_| Error::BadInput("the system has no random numbers".into()))?;
+        .map_err(|_| Error::bad_input("the system has no random numbers"))?;
     let (id, secret) = random.split_at(8);
     let id = u64::from_be_bytes(id.try_into().expect("eight bytes"));
     let secret: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -214,7 +214,7 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
         return Ok(Revoked::Certificate(file));
     }
     let id = token_id(what).ok_or_else(|| {
-        Error::BadInput(format!(
+        Error::bad_input(format!(
             "'{what}' is no file of a certificate, no folder of a profile, and no token or its id (see \
              `cortado tokens`)"
         ))

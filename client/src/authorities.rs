@@ -53,7 +53,7 @@ impl Authorities {
     pub(crate) fn of_cluster(dir: &Path) -> Result<Self, Error> {
         let folder = dir.join(Self::FOLDER);
         if !folder.is_dir() {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "{} has no authority: give the folder of a cluster, as `cortado init` or `cortado local up` \
                  makes one, with --dir or --cluster",
                 dir.display()
@@ -200,7 +200,7 @@ pub(crate) fn fingerprint_of(file: &Path) -> Result<u64, Error> {
 fn certificate_in(file: &Path) -> Result<CertificateDer<'static>, Error> {
     let pem = fs::read(file).map_err(|source| Error::io("read", file, source))?;
     CertificateDer::from_pem_slice(&pem)
-        .map_err(|_| Error::BadInput(format!("{} holds no certificate (PEM)", file.display())))
+        .map_err(|_| Error::bad_input(format!("{} holds no certificate (PEM)", file.display())))
 }
 
 impl Default for NodeFiles {
@@ -223,5 +223,5 @@ fn paths(folder: &Path, name: &str) -> (PathBuf, PathBuf) {
 /// This program makes these certificates and profiles itself, so an error means a failing disk or a
 /// damaged folder.
 pub(crate) fn internal(error: impl std::error::Error) -> Error {
-    Error::BadInput(error.to_string())
+    Error::bad_input(error.to_string())
 }

@@ -99,10 +99,9 @@ fn run(arguments: Arguments) -> Result<(), Error> {
         }
         Command::Init(init @ InitArguments { more: None, .. }) => init_command::run(init, output),
         #[cfg(not(target_os = "linux"))]
-        Command::Local(_) => Err(Error::BadInput(
+        Command::Local(_) => Err(Error::bad_input(
             "`cortado local` needs Linux, as the nodes do: run `docker compose up` in a checkout, or name the \
-             profile of a cluster on other hosts with --cluster"
-                .into(),
+             profile of a cluster on other hosts with --cluster",
         )),
         Command::Completions { shell } => {
             let mut text = Vec::new();

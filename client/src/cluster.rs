@@ -123,10 +123,9 @@ impl Cluster {
     /// [`Error::BadInput`] if no profile is given or it can't be used.
     pub fn new(target: &Target) -> Result<Self, Error> {
         let dir = target.profile.as_deref().ok_or_else(|| {
-            Error::BadInput(
+            Error::bad_input(
                 "which cluster? Give its profile directory with --cluster or in CORTADO_CLUSTER \
-                 (`cortado local up --dir DIR` makes one)"
-                    .into(),
+                 (`cortado local up --dir DIR` makes one)",
             )
         })?;
 
@@ -137,7 +136,7 @@ impl Cluster {
         let seeds =
             if target.addresses.is_empty() { profile.addresses } else { target.addresses.clone() };
         if let Some(wrong) = seeds.iter().find(|seed| !cortado_transport::is_address(seed)) {
-            return Err(Error::BadInput(format!("'{wrong}' is not host:port")));
+            return Err(Error::bad_input(format!("'{wrong}' is not host:port")));
         }
         Ok(Self {
             name: profile.cluster,
@@ -189,22 +188,14 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn view(&self) -> Result<ClusterView, Error> {
-        Ok(self.view_with_versions().await?.0)
+        Ok(self.overview().await?.0)
     }
 
-    /// Like [`Cluster::view`], with the versions that the same node knows.
-    ///
-    /// # Errors
-    /// Like [`Cluster::request`].
-    pub async fn view_with_versions(&self) -> Result<(ClusterView, Versions), Error> {
-        Ok(self.cluster_view().await?)
-    }
-
-    /// Like [`Cluster::view_with_versions`], with the state of the catalog.
-    pub(crate) async fn overview(&self) -> Result<Overview, cortado_sdk::Error> {
-        let mut seen = match self.request_any(&ClientRequest::Cluster).await? {
+    /// Like [`Cluster::view`], with the versions that the same node knows, and the state of the catalog.
+    pub(crate) async fn overview(&self) -> Result<Overview, Error> {
+        let mut seen = match self.request(&ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
-            _ => return Err(cortado_sdk::Error::unexpected()),
+            _ => return Err(Error::unexpected()),
         };
         if self.any_node && 2 * alive(&seen.0).count() <= seen.0.members.len() {
             seen = self.widest_view(seen).await;
@@ -270,16 +261,6 @@ impl Cluster {
             .collect()
     }
 
-    /// Sends a request to any node. It tries the next node when one does not answer, and asks again
-    /// while the answer is "not now".
-    ///
-    /// # Errors
-    /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
-    /// the cluster's patience.
-    pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
-        Ok(self.request_any(request).await?)
-    }
-
     /// Learns the revocations of two nodes, since a revoked node does not report itself. Silent nodes delay this only
     /// shortly: a client must work with the last node that is up.
     async fn ask_witnesses(&self) {
@@ -321,10 +302,13 @@ impl Cluster {
         matches!(request, ClientRequest::Access(AccessRequest::Revoke(certificate)) if self.connections.shows(addr, *certificate))
     }
 
-    async fn request_any(
-        &self,
-        request: &ClientRequest,
-    ) -> Result<(ClientResponse, Bytes), cortado_sdk::Error> {
+    /// Sends a request to any node. It tries the next node when one does not answer, and asks again
+    /// while the answer is "not now".
+    ///
+    /// # Errors
+    /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
+    /// the cluster's patience.
+    pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
         self.witnessed.get_or_init(|| self.ask_witnesses()).await;
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);
@@ -506,7 +490,7 @@ impl Cluster {
 
 impl Requests for Cluster {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        Box::pin(async move { self.request_any(&request).await })
+        Box::pin(async move { self.request(&request).await })
     }
 
     fn caller(&self) -> &Caller {
@@ -522,7 +506,7 @@ impl Requests for Cluster {
     }
 
     fn unreachable(&self, reason: &str) -> cortado_sdk::Error {
-        cortado_sdk::Error::unreachable(format!(
+        Error::unreachable(format!(
             "cluster '{}' can't be reached ({} s without success): {reason}. It is safe to try \
              again",
             self.name,
@@ -564,10 +548,10 @@ impl upload::Port for Cluster {
         self.upload_rate
     }
 
-    fn check_refusals(&self, causes: &Causes) -> Result<(), cortado_sdk::Error> {
+    fn check_refusals(&self, causes: &Causes) -> Result<(), Error> {
         let Some(refusal) = causes.refused_for(REFUSED_FOR) else { return Ok(()) };
         let name = &self.name;
-        Err(cortado_sdk::Error::unreachable(format!(
+        Err(Error::unreachable(format!(
             "cluster '{name}' refuses this client, or this client it: {refusal}"
         )))
     }
@@ -594,6 +578,6 @@ fn answer_timeout(request: &ClientRequest) -> Duration {
 pub(crate) fn unexpected(response: &ClientResponse) -> Error {
     match response {
         ClientResponse::Error(error) => error.clone().into(),
-        _ => cortado_sdk::Error::unexpected().into(),
+        _ => Error::unexpected(),
     }
 }

@@ -82,7 +82,7 @@ pub(crate) fn check_folder(folder: &Path) -> Result<(), Error> {
     let _ = fs::remove_file(&probe);
     written.map_err(|source| {
         let folder = folder.display();
-        Error::BadInput(format!("can't write results to {folder}: {source}; choose another --out"))
+        Error::bad_input(format!("can't write results to {folder}: {source}; choose another --out"))
     })
 }
 

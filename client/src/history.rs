@@ -37,7 +37,7 @@ pub(crate) const TRIES: usize = 5;
 pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
     let (spec, rules) = requests::spec_and_rules(cluster, job).await?;
     StreamPlan::parse_under(&spec.plan_toml, rules)
-        .map_err(|error| Error::BadInput(error.to_string()))
+        .map_err(|error| Error::bad_input(error.to_string()))
 }
 
 /// Visits the valid events of a publisher in batch order, from the first of `batches` until they or the
@@ -94,7 +94,7 @@ async fn read_pages(
             }
             Ok(_) => {
                 let message = format!("the events of batch {from} do not fit an answer");
-                Err(Error::Incomplete(message))
+                Err(Error::incomplete(message))
             }
             Err(error) => Err(error),
         };
@@ -290,7 +290,7 @@ pub(crate) async fn events_of(
         }
         // A coordinator that has just begun may not have read them yet.
         if Instant::now() >= deadline {
-            return Err(cluster.unreachable("batches that were published can't be read").into());
+            return Err(cluster.unreachable("batches that were published can't be read"));
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
@@ -318,7 +318,7 @@ pub(crate) async fn between_retirements<T>(
         before = after;
     }
     let message = "events are retired or compacted faster than they can be counted: is 'retention' too short?";
-    Err(Error::Incomplete(message.to_owned()))
+    Err(Error::incomplete(message))
 }
 
 /// Counts all events of a stream a second time, at least those that a cut includes.
@@ -336,7 +336,7 @@ pub async fn recount<'p>(
         date(publisher.edge(), &mut events);
         let add = |event: &StoredEvent| count.add(publisher.edge(), event);
         let added = events.iter().try_for_each(add);
-        added.map_err(|error| Error::Incomplete(error.to_string()))
+        added.map_err(|error| Error::incomplete(error.to_string()))
     });
     let stood = stood.await?;
     Ok((count.finish(), stood))

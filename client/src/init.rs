@@ -148,7 +148,7 @@ fn node_name(number: usize) -> NodeId {
 fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
     let found = Profile::load(dir).map_err(internal)?;
     if found.cluster != options.cluster {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} is of the cluster {}, not of {}: remove what is in it, or choose another folder",
             dir.display(),
             found.cluster,
@@ -193,7 +193,7 @@ fn follow_http_port(file: &Path, published: SocketAddr) -> Result<(), Error> {
 
 fn check(options: &Options) -> Result<(), Error> {
     let nodes = options.hosts.len();
-    let bad = |message: String| Err(Error::BadInput(message));
+    let bad = |message: String| Err(Error::bad_input(message));
     if nodes == 0 || nodes > limits::MEMBERS {
         return bad(format!("{nodes} nodes: expected 1 to {}", limits::MEMBERS));
     }

@@ -12,6 +12,7 @@ use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::listing::JobRow;
 use cortado_sdk::Requests;
 use cortado_sdk::requests::{self, status_after};
+pub(crate) use cortado_sdk::requests::{spec, status};
 use cortado_sdk::streams::await_cancelled;
 pub use cortado_sdk::terms::new_job_id;
 use cortado_sdk::terms::slots_for;
@@ -54,10 +55,10 @@ impl PlanSource {
     fn within(text: String, name: &str, budget: Budget) -> Result<Self, Error> {
         if StreamPlan::is_stream(&text) {
             let message = format!("{name} is the plan of a stream: cortado events start {name}");
-            return Err(Error::BadInput(message));
+            return Err(Error::bad_input(message));
         }
         let plan = Plan::parse_within(&text, budget).map_err(|error| {
-            Error::BadInput(format!("{name}:{}: {}", error.line, error.message))
+            Error::bad_input(format!("{name}:{}: {}", error.line, error.message))
         })?;
         Ok(Self { plan, text })
     }
@@ -79,7 +80,7 @@ pub(crate) fn plan_text(name: &str, built_in: (&str, &str)) -> Result<String, Er
         if source.kind() == std::io::ErrorKind::NotFound {
             let message =
                 format!("there is no plan {name}: expected `{known}` or the path of a plan file");
-            return Error::BadInput(message);
+            return Error::bad_input(message);
         }
         Error::io("read", path, source)
     })
@@ -96,7 +97,7 @@ pub async fn submit(
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
     let (ClusterView { slots, .. }, rules) = cluster.terms().await?;
-    source.plan.clone().under(rules).check_rules().map_err(Error::BadInput)?;
+    source.plan.clone().under(rules).check_rules().map_err(Error::bad_input)?;
     let spec = JobSpec {
         job,
         owner: String::new(),
@@ -130,14 +131,6 @@ pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
     Ok(requests::jobs(cluster).await?.jobs)
 }
 
-/// The specification that was submitted under this id.
-///
-/// # Errors
-/// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
-pub async fn spec(cluster: &Cluster, job: JobId) -> Result<JobSpec, Error> {
-    Ok(requests::spec(cluster, job).await?)
-}
-
 /// Reads the job's specification, and compares it with the dataset at `root`. The plan has the job's rules.
 ///
 /// # Errors
@@ -161,7 +154,7 @@ pub async fn send_missing(
     observer: &dyn Observer,
 ) -> Result<(), Error> {
     let uploader = Uploader::new(cluster.clone(), spec.job, observer);
-    Ok(uploader.send_missing(spec, &LocalFiles::new(cluster, root)).await?)
+    uploader.send_missing(spec, &LocalFiles::new(cluster, root)).await
 }
 
 /// Waits for the end of a job, and sends the batches again that its coordinator asks for.
@@ -176,21 +169,7 @@ pub async fn wait(
     observer: &dyn Observer,
 ) -> Result<JobStatus, Error> {
     let uploader = Uploader::new(cluster.clone(), spec.job, observer);
-    Ok(uploader.wait(spec, &LocalFiles::new(cluster, root), POLLING).await?)
-}
-
-/// The state of a job: at once, or after a change within `wait`.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub async fn status(cluster: &Cluster, job: JobId, wait: Duration) -> Result<JobStatus, Error> {
-    Ok(requests::status(cluster, job, wait).await?)
-}
-
-/// The error for a job that failed or was cancelled; `None` while it runs or if it is done.
-#[must_use]
-pub fn ended(status: &JobStatus) -> Option<Error> {
-    cortado_sdk::Error::of_job(status).map(Into::into)
+    uploader.wait(spec, &LocalFiles::new(cluster, root), POLLING).await
 }
 
 #[cfg(test)]

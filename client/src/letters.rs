@@ -20,7 +20,7 @@ pub(crate) async fn late_rows(
     let plan = history::plan(cluster, job).await?;
     let (_, files) = stream::schemas(cluster, job).await?;
     let schemas = SchemaSet::compile(&plan, &files, requests::rules_to_follow(cluster, job).await?);
-    let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
+    let schemas = schemas.map_err(|error| Error::bad_input(error.to_string()))?;
     // A row of release 0.2.0 has the time only in its event.
     let time_in_event = |row: &Map<String, Value>| {
         let line =

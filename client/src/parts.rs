@@ -29,7 +29,7 @@ pub(crate) struct Parts<'c> {
 }
 
 fn damaged(why: impl std::fmt::Display) -> Error {
-    Error::Incomplete(format!("a part of the stream can't be read: {why}"))
+    Error::incomplete(format!("a part of the stream can't be read: {why}"))
 }
 
 fn publisher_of(edge: Edge, name: &str) -> Publisher {

@@ -102,7 +102,7 @@ impl Replay<'_> {
         let (_, files) = stream::schemas(cluster, job).await?;
         let schemas =
             SchemaSet::compile(plan, &files, requests::rules_to_follow(&**cluster, job).await?);
-        let schemas = schemas.map_err(|error| Error::BadInput(error.to_string()))?;
+        let schemas = schemas.map_err(|error| Error::bad_input(error.to_string()))?;
         let marks = Marks::read(cluster, job, plan).await?;
         let retired_ms = stream::status(cluster, job).await?.retired_ms();
         let mut candidates = Candidates::new(plan);

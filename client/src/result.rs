@@ -23,7 +23,7 @@ pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
 pub use self::head::{Head, Heads};
 pub use self::sink::{RECEIPT, Sink};
-use crate::{Cluster, Error, files, job};
+use crate::{Cluster, Error, files};
 
 /// The result of a finished job.
 #[derive(Clone, Debug)]
@@ -40,12 +40,12 @@ pub struct Finished {
 /// [`Error::Ended`] if the job failed or was cancelled, [`Error::Incomplete`] with what it waits
 /// for if it still runs, [`Error::BadInput`] if it is a stream.
 pub fn finished(status: &JobStatus) -> Result<Finished, Error> {
-    if let Some(error) = job::ended(status) {
+    if let Some(error) = Error::of_job(status) {
         return Err(error);
     }
     if status.tables.is_empty() {
         let (job, name) = (status.job, &status.plan);
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "job {job} is a stream, and has no result files: `cortado events tail --stream {name}` prints its rows"
         )));
     }
@@ -53,7 +53,7 @@ pub fn finished(status: &JobStatus) -> Result<Finished, Error> {
         (JobState::Done, Some(Manifest::Done { files, chunks, hash, .. })) => {
             Ok(Finished { files: files.clone(), chunks: *chunks, hash: *hash })
         }
-        _ => Err(Error::Incomplete(format!(
+        _ => Err(Error::incomplete(format!(
             "job {} has no result yet: {}",
             status.job,
             status.waits_for.as_deref().unwrap_or("it is running")
@@ -143,7 +143,7 @@ impl<'a> Splitter<'a> {
 }
 
 fn mismatch(what: &str) -> Error {
-    Error::Incomplete(format!("the result that arrived is not the one of the manifest: {what}"))
+    Error::incomplete(format!("the result that arrived is not the one of the manifest: {what}"))
 }
 
 /// Writes the files of a result into a folder. The files get their names once all are complete and
@@ -186,7 +186,7 @@ impl FolderSink {
             let path = self.folder.join(format.rename(&file.name));
             if self.files.iter().any(|other| other.path == path) {
                 let path = path.display();
-                return Err(Error::BadInput(format!("two reports would be written to {path}")));
+                return Err(Error::bad_input(format!("two reports would be written to {path}")));
             }
             let file = format::convert(format, plan, file, (csv.as_path(), path.as_path()))?;
             let part = Part { temporary: files::temporary(&path), path, file };
@@ -225,7 +225,7 @@ impl Sink for FolderSink {
         // The name comes from a node and must not lead out of the folder.
         let plain = Path::new(&file.name).file_name() == Some(file.name.as_ref());
         if !plain {
-            return Err(Error::Incomplete(format!("'{}' is no name for a result file", file.name)));
+            return Err(Error::incomplete(format!("'{}' is no name for a result file", file.name)));
         }
         let path = self.folder.join(&file.name);
         let temporary = files::temporary(&path);

@@ -115,6 +115,6 @@ impl Session {
     /// # Errors
     /// Like [`Cluster::request`].
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
-        Ok(self.session.cancel().await?)
+        self.session.cancel().await
     }
 }

@@ -11,17 +11,19 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, SchemaFile, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
+    Cursor, Place, Publisher, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
+pub(crate) use cortado_sdk::outputs::all_rows;
 use cortado_sdk::streams::{self, NewStream, Started};
+pub(crate) use cortado_sdk::streams::{put_schemas, schemas, status};
 use cortado_sdk::{Requests, outputs, requests};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
 use crate::cluster::unexpected;
 use crate::parts::Parts;
-use crate::{Cluster, Error, job, rules};
+use crate::{Cluster, Error, job};
 
 /// Most bytes of a schema file.
 const SCHEMA_BYTES: u64 = 1 << 20;
@@ -46,10 +48,10 @@ impl StreamSource {
         let text = job::plan_text(name, ("events", EVENTS))?;
         if Plan::parse(&text).is_ok() {
             let message = format!("{name} is no plan of a stream: cortado run {name} --data DIR");
-            return Err(Error::BadInput(message));
+            return Err(Error::bad_input(message));
         }
         let plan = StreamPlan::parse(&text).map_err(|error| {
-            Error::BadInput(format!("{name}:{}: {}", error.line, error.message))
+            Error::bad_input(format!("{name}:{}: {}", error.line, error.message))
         })?;
         let (schemas, hint) = match schemas {
             Some(folder) => (read_schemas(folder)?, ""),
@@ -57,7 +59,7 @@ impl StreamSource {
             None => (Vec::new(), "; --schemas DIR names the folder with the schemas"),
         };
         SchemaSet::compile_within(&plan, &schemas, Rules::NEWEST, Budget::NEW)
-            .map_err(|error| Error::BadInput(format!("{error}{hint}")))?;
+            .map_err(|error| Error::bad_input(format!("{error}{hint}")))?;
         Ok(Self { plan, text, schemas })
     }
 
@@ -68,11 +70,11 @@ impl StreamSource {
     pub fn with_windows(self, name: &str, every: &str) -> Result<Self, Error> {
         if self.text != EVENTS {
             let message = format!("the length of the windows is in {name}: change it there");
-            return Err(Error::BadInput(message));
+            return Err(Error::bad_input(message));
         }
         let text = EVENTS.replacen("every = \"5s\"", &format!("every = {every:?}"), 1);
         let plan = StreamPlan::parse(&text)
-            .map_err(|error| Error::BadInput(format!("windows of {every}: {}", error.message)))?;
+            .map_err(|error| Error::bad_input(format!("windows of {every}: {}", error.message)))?;
         Ok(Self { plan, text, ..self })
     }
 }
@@ -105,9 +107,7 @@ pub fn allow_regions(schemas: &mut [SchemaFile], regions: &[String]) -> Result<b
 }
 
 fn no_regions() -> Error {
-    Error::BadInput(
-        "the schemas have no list of regions in envelope.json to add some to".to_owned(),
-    )
+    Error::bad_input("the schemas have no list of regions in envelope.json to add some to")
 }
 
 /// The schemas of the plan `events`.
@@ -132,7 +132,7 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
         let wrong = |source| Error::io("read", &path, source);
         if std::fs::metadata(&path).map_err(wrong)?.len() > SCHEMA_BYTES {
             let message = format!("{}: a schema has at most 1 MiB", path.display());
-            return Err(Error::BadInput(message));
+            return Err(Error::bad_input(message));
         }
         let text = std::fs::read_to_string(&path).map_err(wrong)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -140,7 +140,7 @@ pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
     }
     if files.is_empty() {
         let message = format!("{} has no file that ends in .json", folder.display());
-        return Err(Error::BadInput(message));
+        return Err(Error::bad_input(message));
     }
     files.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(files)
@@ -202,7 +202,7 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
             }
         }
     };
-    Err(Error::NotFound(format!("there is no stream '{name}'; {advice}")))
+    Err(Error::not_found(format!("there is no stream '{name}'; {advice}")))
 }
 
 /// The secret that signs the requests to an output's webhook, if that names none.
@@ -242,25 +242,11 @@ pub async fn start(
     match streams::start(cluster, new).await? {
         Started::New(job) => Ok((job, true)),
         Started::Running(job) => Ok((job, false)),
-        Started::OtherPlan => Err(Error::BadInput(format!(
+        Started::OtherPlan => Err(Error::bad_input(format!(
             "stream '{name}' runs with another plan: end it with `cortado events stop`, or choose \
              another name with --stream"
         ))),
     }
-}
-
-/// Puts a schema set in force, with the newest rules that all members have.
-///
-/// # Errors
-/// [`Error::BadInput`] if a schema has a mistake, or another set has this number; otherwise like
-/// [`Cluster::request`].
-pub async fn put_schemas(
-    cluster: &Cluster,
-    job: JobId,
-    set: u32,
-    files: Vec<SchemaFile>,
-) -> Result<(), Error> {
-    Ok(streams::put_schemas(cluster, job, set, files).await?)
 }
 
 /// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
@@ -271,20 +257,12 @@ pub async fn put_schemas(
 pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
     let (set, files) = schemas(cluster, job).await?;
     let (_, newest) = cluster.terms().await?;
-    let present = rules::of(cluster, job).await?;
+    let present = requests::rules(cluster, job).await?;
     if present >= newest {
         return Ok((present, None));
     }
     record(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
     Ok((newest, Some(set + 1)))
-}
-
-/// The newest schema set, and its number.
-///
-/// # Errors
-/// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
-pub async fn schemas(cluster: &Cluster, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
-    Ok(streams::schemas(cluster, job).await?)
 }
 
 /// Opens the edge of a publisher.
@@ -316,14 +294,6 @@ async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result
     Ok(())
 }
 
-/// The status of a stream.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub async fn status(cluster: &Cluster, job: JobId) -> Result<StreamStatus, Error> {
-    Ok(streams::status(cluster, job).await?)
-}
-
 pub use cortado_sdk::outputs::Rows;
 
 /// The rows of an output after a cursor; there may be more than are returned.
@@ -336,7 +306,7 @@ pub async fn rows(
     output: &str,
     after: Cursor,
 ) -> Result<Rows, Error> {
-    Ok(outputs::rows(cluster, job, output, after).await?)
+    outputs::rows(cluster, job, output, after).await
 }
 
 /// The position behind all present rows.
@@ -349,18 +319,6 @@ pub(crate) async fn end_of_rows(cluster: &Cluster, job: JobId) -> Result<Cursor,
         ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => Ok(cursor),
         other => Err(unexpected(&other)),
     }
-}
-
-/// All present rows of an output, as JSON objects, in the order of their cursors.
-///
-/// # Errors
-/// Like [`rows`].
-pub async fn all_rows(
-    cluster: &Cluster,
-    job: JobId,
-    output: &str,
-) -> Result<Vec<serde_json::Map<String, Value>>, Error> {
-    Ok(outputs::all_rows(cluster, job, output).await?)
 }
 
 /// An event that was not counted: the reason, its place in the event, and the line as it was sent. For a
@@ -384,7 +342,7 @@ pub async fn dead(
                 (event.batch, event.position) == (place.batch, place.position)
                     && !event.raw.is_empty()
             };
-            let event = events.into_iter().find(is_wanted).ok_or(Error::NotFound(message))?;
+            let event = events.into_iter().find(is_wanted).ok_or(Error::not_found(message))?;
             let reason =
                 "a valid event: if it does not count, its row in deadletter.validation says why";
             Ok((reason.to_owned(), String::new(), event.raw))
@@ -433,7 +391,7 @@ pub async fn events(
 ) -> Result<Events, Error> {
     let request = StreamRequest::Events { edge, from, batches };
     let answer = cluster.request(&ClientRequest::Stream(job, request)).await;
-    if let Err(Error::BadInput(_)) = answer
+    if let Err(Error::Conflict(_)) = answer
         && let Some(events) = compacted_events(cluster, job, edge, from, batches).await?
     {
         return Ok(events);
@@ -441,7 +399,7 @@ pub async fn events(
     match answer? {
         (ClientResponse::Stream(StreamResponse::Events { next, prefix, lost, gone }), tail) => {
             let unreadable =
-                |error| Error::Unreachable(format!("a node's events can't be read: {error}"));
+                |error| Error::unreachable(format!("a node's events can't be read: {error}"));
             let parts: Vec<Bytes> = if next > from + gone {
                 frame::from_postcard(&tail).map_err(unreadable)?
             } else {

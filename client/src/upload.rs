@@ -32,9 +32,9 @@ pub async fn upload(
     spec: &Arc<JobSpec>,
     work: Vec<TableWork>,
     observer: &dyn Observer,
-) -> Result<(), crate::Error> {
+) -> Result<(), Error> {
     let uploader = Uploader::new(cluster.clone(), spec.job, observer);
-    Ok(uploader.upload(spec, &LocalFiles::new(cluster, root), work).await?)
+    uploader.upload(spec, &LocalFiles::new(cluster, root), work).await
 }
 
 /// The files of a job below a folder.

@@ -49,7 +49,7 @@ pub async fn verify(
         let root = root.to_owned();
         let files = tokio::task::spawn_blocking(move || recompute(&root, &spec, &plan, durability))
             .await
-            .map_err(|error| Error::Incomplete(format!("recomputing failed: {error}")))??;
+            .map_err(|error| Error::incomplete(format!("recomputing failed: {error}")))??;
         problems.extend(compare(cluster, job, &finished, &files).await?);
         compared = files.into_iter().map(|file| file.name).collect();
     }
@@ -61,7 +61,7 @@ pub async fn verify(
 /// # Errors
 /// [`Error::Incomplete`] if it is not a receipt.
 pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
-    Ok(cortado_session::parse_receipt(bytes)?)
+    cortado_session::parse_receipt(bytes)
 }
 
 /// Recomputes a job's files in this process, one batch at a time.
@@ -74,22 +74,22 @@ pub fn recompute(
     plan: &Plan,
     durability: Durability,
 ) -> Result<Vec<ReportFile>, Error> {
-    let failed = |error: FinalError| Error::Incomplete(error.to_string());
+    let failed = |error: FinalError| Error::incomplete(error.to_string());
     if let Some(table) = plan.stored().first() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "job {} reads the stored table '{}', whose rows only the cluster has: verify it without --recompute",
             spec.job, table.name
         )));
     }
     if plan.write().is_some() && plan.tables().is_empty() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "job {} has read no files: verify it without --recompute",
             spec.job
         )));
     }
     let streams = plan.streams().iter().map(|stream| &stream.name);
     if let Some(name) = streams.chain(plan.views().iter().map(|view| &view.name)).next() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "job {} reads '{name}', whose events only the cluster has: verify it without --recompute",
             spec.job
         )));

@@ -112,7 +112,7 @@ pub(crate) async fn last_rows(
             .rows
             .iter()
             .try_for_each(|row| rows.add(row))
-            .map_err(|error| Error::Incomplete(error.to_string()))?;
+            .map_err(|error| Error::incomplete(error.to_string()))?;
         if std::mem::replace(&mut cursor, answer.cursor) == cursor || cursor.reaches(&end) {
             return Ok(rows);
         }
@@ -129,7 +129,7 @@ pub(crate) async fn cuts(
     let cuts = wanted.into_iter().map(async |(hash, batch)| {
         let cut = stream::cut(cluster, job, batch).await?;
         if cut.hash_text() != hash {
-            return Err(Error::Incomplete(format!(
+            return Err(Error::incomplete(format!(
                 "rows name the cut {hash}, and were published with {}",
                 cut.hash_text()
             )));

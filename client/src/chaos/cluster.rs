@@ -116,7 +116,7 @@ impl Chaos {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(Error::Unreachable(format!(
+                return Err(Error::unreachable(format!(
                     "not back after {} s: {}; see `cortado log`",
                     WHOLE_DEADLINE.as_secs(),
                     NodeId::join(missing, ", ")
@@ -148,7 +148,7 @@ impl Chaos {
     fn address(&self, node: NodeId) -> Result<SocketAddr, Error> {
         self.nodes.get(&node).copied().ok_or_else(|| {
             let names = NodeId::join(self.nodes.keys(), ", ");
-            Error::NotFound(format!("there is no node {node}; there are {names}"))
+            Error::not_found(format!("there is no node {node}; there are {names}"))
         })
     }
 }

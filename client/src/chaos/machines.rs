@@ -79,7 +79,7 @@ fn docker(cluster: &str, node: NodeId, verb: &str) -> Result<(), Error> {
     let containers = call(&["ps", "--quiet", "--filter", &labels[0], "--filter", &labels[1]])?;
     match containers.lines().next() {
         Some(container) => call(&[verb, container]).map(drop),
-        None => Err(Error::BadInput(format!(
+        None => Err(Error::bad_input(format!(
             "{node} runs neither in a local cluster nor in a container of this machine (labels \
              cortado.cluster={cluster}, cortado.node={node})"
         ))),
@@ -89,10 +89,9 @@ fn docker(cluster: &str, node: NodeId, verb: &str) -> Result<(), Error> {
 fn call(arguments: &[&str]) -> Result<String, Error> {
     let output = Command::new("docker").args(arguments).stdin(Stdio::null()).output();
     let output = output.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => Error::BadInput(
+        io::ErrorKind::NotFound => Error::bad_input(
             "this is no local cluster, and there is no command `docker` to reach its containers: \
-             run it on the machine where they are"
-                .into(),
+             run it on the machine where they are",
         ),
         _ => Error::io("run", "docker".as_ref(), error),
     })?;
@@ -100,6 +99,6 @@ fn call(arguments: &[&str]) -> Result<String, Error> {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     } else {
         let said = String::from_utf8_lossy(&output.stderr);
-        Err(Error::BadInput(format!("docker {}: {}", arguments.join(" "), said.trim())))
+        Err(Error::bad_input(format!("docker {}: {}", arguments.join(" "), said.trim())))
     }
 }

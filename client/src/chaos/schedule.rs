@@ -75,7 +75,7 @@ impl Weather {
                 Err(Error::BadInput(reason))
                     if matches!(act.fault, Fault::Kill(_) | Fault::Pause(_)) =>
                 {
-                    act.note = Some(reason);
+                    act.note = Some(reason.into());
                 }
                 Err(error) => return Err(error),
             }

@@ -58,7 +58,7 @@ pub(super) async fn page(
 ) -> Result<(), Error> {
     let host = node.strip_prefix("http://").or_else(|| node.strip_prefix("https://"));
     if host.is_none_or(|host| host.is_empty() || host.contains(['#', '?'])) {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "'{node}' is no URL of a node: expected for example http://127.0.0.1:5000"
         )));
     }

@@ -439,12 +439,17 @@ pub(super) struct CoffeeArguments {
     pub(super) seed: u64,
 }
 
+/// An argument that is not `what` it must be. The parser adds its name and value.
+fn expected(what: impl std::fmt::Display) -> Error {
+    Error::bad_input(format!("expected {what}"))
+}
+
 /// Parses an id for a new job.
 fn new_id(text: &str) -> Result<JobId, Error> {
-    let id = text.parse::<JobId>().map_err(|error| Error::BadInput(error.to_string()))?;
+    let id = text.parse::<JobId>().map_err(|error| Error::bad_input(error.to_string()))?;
     if id == JobId(0) {
-        return Err(Error::BadInput(
-            "the nil UUID stands for no job; without --job an id is made".to_owned(),
+        return Err(Error::bad_input(
+            "the nil UUID stands for no job; without --job an id is made",
         ));
     }
     Ok(id)

@@ -28,8 +28,8 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 
 pub(super) fn wrong(error: AuditError) -> Error {
     match error {
-        AuditError::Event(_) => Error::Incomplete(error.to_string()),
-        error => Error::BadInput(error.to_string()),
+        AuditError::Event(_) => Error::incomplete(error.to_string()),
+        error => Error::bad_input(error.to_string()),
     }
 }
 

@@ -34,7 +34,7 @@ impl Watcher for ProgressBar {
 /// Shows the progress of some work. `left` says what an interruption leaves.
 async fn watch<T>(
     left: &str,
-    work: impl AsyncFnOnce(&ProgressBar) -> Result<T, cortado_sdk::Error>,
+    work: impl AsyncFnOnce(&ProgressBar) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let (bar, mut signals) = (ProgressBar::after(QUIET), Signals::catch()?);
     let outcome = tokio::select! {
@@ -42,7 +42,7 @@ async fn watch<T>(
         _ = signals.next() => None,
     };
     bar.finish();
-    Ok(outcome.ok_or_else(|| interrupted(left))??)
+    outcome.ok_or_else(|| interrupted(left))?
 }
 
 pub(super) async fn run(
@@ -163,5 +163,5 @@ fn check(faults: &[String]) -> Result<(), Error> {
     faults
         .is_empty()
         .then_some(())
-        .ok_or_else(|| Error::Incomplete(format!("{}\n{ADVICE}", faults.join("\n"))))
+        .ok_or_else(|| Error::incomplete(format!("{}\n{ADVICE}", faults.join("\n"))))
 }

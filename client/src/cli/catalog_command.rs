@@ -47,7 +47,7 @@ pub(super) async fn recover(
     );
     let absent = NodeId::join(absent, ", ");
     if !confirmed && !absent.is_empty() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{absent} may have changes that a recovery would lose: start them first, with empty data \
              folders if their disks are lost, or add --yes"
         )));

@@ -37,7 +37,9 @@ pub(super) async fn run(
         }
         ChaosCommand::Oneway { from, to, lasts } => {
             if from == to {
-                return Err(Error::BadInput(format!("{from} always hears itself: name two nodes")));
+                return Err(Error::bad_input(format!(
+                    "{from} always hears itself: name two nodes"
+                )));
             }
             (Fault::Oneway { from, to }, lasts.time)
         }
@@ -61,7 +63,7 @@ pub(super) async fn run(
         }
         ChaosCommand::Run { minutes, seed, only } => {
             let duration = Duration::try_from_secs_f64(minutes * 60.0).map_err(|_| {
-                Error::BadInput(format!("--minutes {minutes}: expected a positive number"))
+                Error::bad_input(format!("--minutes {minutes}: expected a positive number"))
             })?;
             let kinds = if only.is_empty() { Kind::ALL.to_vec() } else { only };
             return run_schedule(&chaos, &Weather { duration, seed, kinds }, output).await;
@@ -93,7 +95,7 @@ async fn run_schedule(chaos: &Chaos, schedule: &Weather, output: Output) -> Resu
         acts = schedule.run(chaos, tell) => acts?,
         () = interrupt() => {
             chaos.heal(&chaos.nodes()).await?;
-            return Err(Error::Unreachable("interrupted; everything is healed".into()));
+            return Err(Error::unreachable("interrupted; everything is healed"));
         }
     };
     if let Some(error) = closed {
@@ -108,15 +110,15 @@ fn parts(nodes: &[NodeId], groups: Vec<Group>) -> Result<Vec<Vec<NodeId>>, Error
     let mut parts: Vec<_> = groups.into_iter().map(|Group(nodes)| nodes).collect();
     let named = parts.concat();
     if let Some(twice) = named.iter().enumerate().find(|(at, node)| named[..*at].contains(node)) {
-        return Err(Error::BadInput(format!("{} is named twice", twice.1)));
+        return Err(Error::bad_input(format!("{} is named twice", twice.1)));
     }
     let rest: Vec<_> = nodes.iter().copied().filter(|node| !named.contains(node)).collect();
     if !rest.is_empty() {
         parts.push(rest);
     }
     if parts.len() < 2 {
-        return Err(Error::BadInput(
-            "all nodes are in one part: name fewer, or divide them by spaces".into(),
+        return Err(Error::bad_input(
+            "all nodes are in one part: name fewer, or divide them by spaces",
         ));
     }
     Ok(parts)

@@ -63,7 +63,7 @@ pub(super) async fn address(
     let (view, _, _, pg_addrs, _) = cluster.overview().await?;
     let alive = view.members.iter().filter(|member| member.state == MemberState::Alive);
     if alive.clone().next().is_none() {
-        return Err(Error::Unreachable("no node is alive; `cortado nodes` says why".to_owned()));
+        return Err(Error::unreachable("no node is alive; `cortado nodes` says why"));
     }
     let addresses = alive.filter_map(|member| match port {
         Port::Http => member.http_addr,
@@ -76,7 +76,7 @@ pub(super) async fn address(
             Port::Http => "http_port, and http_bind or http_advertise",
             Port::Postgres => "pg_port, and http_bind or pg_advertise",
         };
-        return Err(Error::NotFound(format!(
+        return Err(Error::not_found(format!(
             "no live node has such an address that others can reach; set {keys} in node.toml"
         )));
     }

@@ -46,8 +46,8 @@ pub(super) async fn ask(loss: Option<String>) -> Result<(), Error> {
     let line = line.map_err(io::Error::other).flatten().map_err(failed)?.unwrap_or_default();
     match line.trim().to_lowercase().as_str() {
         "y" | "yes" => Ok(()),
-        _ => Err(Error::BadInput(
-            "not confirmed, so nothing has changed; --yes confirms in advance".to_owned(),
+        _ => Err(Error::bad_input(
+            "not confirmed, so nothing has changed; --yes confirms in advance",
         )),
     }
 }

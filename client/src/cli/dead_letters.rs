@@ -68,11 +68,11 @@ pub(super) async fn show(
             let id = id.to_text();
             let all = letters::rows(cluster, job, None).await?;
             let row = all.iter().find(|row| text_of(row, "dead_id") == id);
-            let row = row.ok_or_else(|| Error::NotFound(gone.clone()))?;
+            let row = row.ok_or_else(|| Error::not_found(gone.clone()))?;
             let shortened = || {
-                Error::NotFound(match text_of(row, "raw") {
+                Error::not_found(match text_of(row, "raw") {
                     "" => gone,
-                    raw => format!("{gone}: {raw}"),
+                    raw => gone.reworded(|gone| format!("{gone}: {raw}")),
                 })
             };
             let raw = whole(row).ok_or_else(shortened)?;

@@ -66,11 +66,10 @@ impl Destination {
     /// # Errors
     /// [`Error::BadInput`] with what to do.
     pub(super) fn check(&self, reports: usize, json: bool) -> Result<(), Error> {
-        let refused = |why: String| Err(Error::BadInput(format!("{why}; say --out DIR")));
+        let refused = |why: String| Err(Error::bad_input(format!("{why}; say --out DIR")));
         match (&self.out, self.reports.format) {
-            _ if self.reports.spreadsheet && !self.writes_csv() => Err(Error::BadInput(
-                "--spreadsheet is for CSV: say --format csv or --out DIR, and no other format"
-                    .to_owned(),
+            _ if self.reports.spreadsheet && !self.writes_csv() => Err(Error::bad_input(
+                "--spreadsheet is for CSV: say --format csv or --out DIR, and no other format",
             )),
             (Some(out), _) => files::check_folder(out),
             (None, Some(ReportFormat::Parquet)) => {

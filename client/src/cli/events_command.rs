@@ -41,9 +41,9 @@ pub(super) async fn run(
             let name = named.unwrap_or(stream::DEFAULT_NAME);
             let (job, new) = stream::start(&cluster, name, &source).await?;
             if !new && !regions.is_empty() {
-                let (set, mut schemas) = stream::schemas(&cluster, job).await?;
+                let (set, mut schemas) = stream::schemas(&*cluster, job).await?;
                 if stream::allow_regions(&mut schemas, &regions)? {
-                    stream::put_schemas(&cluster, job, set + 1, schemas).await?;
+                    stream::put_schemas(&*cluster, job, set + 1, schemas).await?;
                 }
             }
             let outputs: Vec<_> = source.plan.outputs().collect();
@@ -86,8 +86,8 @@ pub(super) async fn run(
                 Some(folder) => stream::read_schemas(&folder)?,
                 None => stream::built_in(),
             };
-            let set = stream::status(&cluster, job).await?.schema_set.map_or(0, |set| set + 1);
-            stream::put_schemas(&cluster, job, set, files).await?;
+            let set = stream::status(&*cluster, job).await?.schema_set.map_or(0, |set| set + 1);
+            stream::put_schemas(&*cluster, job, set, files).await?;
             output.show(&json!({ "stream": stream, "schema_set": set }), |_| {
                 format!("schema set {set} is in force")
             })
@@ -193,7 +193,7 @@ async fn status(
         let views = if has_columns { Some(views::list(cluster, job).await) } else { None };
         let views = match views.transpose() {
             // A caller that may only post does not get them.
-            Err(Error::BadInput(_)) => None,
+            Err(Error::Forbidden(_)) => None,
             views => views?,
         };
         Ok::<_, Error>(report.with_views(views))
@@ -219,7 +219,7 @@ async fn metrics(
     if history::plan(cluster, job).await?.has_columns() {
         let message = "a stream with columns has views instead of metrics: `cortado events status` lists them, and \
                        `cortado sql \"SELECT * FROM VIEW\"` shows one";
-        return Err(Error::BadInput(message.to_owned()));
+        return Err(Error::bad_input(message));
     }
     let rows = latest_metrics(stream::all_rows(cluster, job, name).await?, wanted);
     output.show(&rows, |rows| {
@@ -272,7 +272,9 @@ async fn tail(
                 }
                 return Err(Error::NotFound(match cursor == Cursor::default() {
                     true => why,
-                    false => format!("'{name}' or its stream was dropped or renamed: {why}"),
+                    false => why.reworded(|why| {
+                        format!("'{name}' or its stream was dropped or renamed: {why}")
+                    }),
                 }));
             }
             answer => answer?,

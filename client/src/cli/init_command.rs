@@ -86,7 +86,7 @@ pub(super) fn renew(
 ) -> Result<(), Error> {
     let renewed = crate::init::renew(dir, folders, http_hosts)?;
     if renewed.is_empty() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} holds no node's folder: fetch those of the hosts, and name them",
             dir.display()
         )));
@@ -137,7 +137,7 @@ pub(super) fn cluster_folder(
     global: &GlobalArguments,
 ) -> Result<PathBuf, Error> {
     dir.or_else(|| global.cluster.clone()).ok_or_else(|| {
-        Error::BadInput("which cluster? Give its folder, which has the authority: --dir DIR".into())
+        Error::bad_input("which cluster? Give its folder, which has the authority: --dir DIR")
     })
 }
 

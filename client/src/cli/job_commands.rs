@@ -45,7 +45,7 @@ pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Resu
 }
 
 pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
-    let status = job::status(&cluster, id, Duration::ZERO).await?;
+    let status = job::status(&*cluster, id, Duration::ZERO).await?;
     let sentence = if id.is_writer() && status.state == JobState::Done {
         job_text::outcome(session_on(cluster, Default::default()).table_of_job(id).await?)
     } else {
@@ -57,7 +57,7 @@ pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) ->
 pub(super) async fn rules(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
     // Fails for a job that does not exist, whichever protocol is in force.
     job::status(cluster, id, Duration::ZERO).await?;
-    let rules = crate::rules::of(cluster, id).await?;
+    let rules = cortado_sdk::requests::rules(cluster, id).await?;
     output.show(&json!({ "job": id, "rules": rules }), |_| format!("job {id} has rules {rules}"))
 }
 
@@ -115,7 +115,7 @@ pub(super) async fn verify(
     })?;
     match verified.problems.as_slice() {
         [] => Ok(()),
-        problems => Err(Error::Incomplete(format!(
+        problems => Err(Error::incomplete(format!(
             "job {id} does not verify:\n  {}",
             problems.join("\n  ")
         ))),
@@ -131,7 +131,7 @@ pub(super) async fn rejects(
     let spec = job::spec(cluster, id).await?;
     let names: Vec<_> = spec.tables.iter().map(|table| table.name.as_str()).collect();
     if let Some(only) = only.filter(|only| !names.contains(only)) {
-        return Err(Error::NotFound(format!(
+        return Err(Error::not_found(format!(
             "job {id} has no table {only}; there are {}",
             names.join(", ")
         )));

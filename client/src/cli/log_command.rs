@@ -23,7 +23,7 @@ pub(super) async fn log(cluster: Arc<Cluster>, follow: bool, output: Output) -> 
         match events.next(ROUND).await {
             Ok(news) => print(&news, output)?,
             // `--follow` continues until the cluster returns.
-            Err(Error::Unreachable(reason)) => super::output::note(&reason),
+            Err(Error::Unreachable(reason)) => super::output::note(&reason.to_string()),
             Err(error) => return Err(error),
         }
     }

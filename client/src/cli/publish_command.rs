@@ -149,7 +149,7 @@ pub(super) async fn run(
         None if plan.has_columns() => {
             let message = "synthetic events are for the plan `events`, and this stream has columns of its own: name the \
                            file of your events, or - for standard input";
-            return Err(Error::BadInput(message.to_owned()));
+            return Err(Error::bad_input(message));
         }
         None => Source::Synthetic(synthetic),
     };
@@ -222,7 +222,7 @@ impl Losses {
                 grouped(dead)
             ),
         };
-        Err(Error::Ended(format!(
+        Err(Error::ended(format!(
             "{why}. The valid events count; --max-rejects allows some losses"
         )))
     }

@@ -65,7 +65,7 @@ impl Origin {
             return json_input(from, read, &types).map(Self::Json);
         }
         let pattern = from.into_os_string().into_string().map_err(|name| {
-            Error::BadInput(format!("{}: the name is not UTF-8; rename the file", name.display()))
+            Error::bad_input(format!("{}: the name is not UTF-8; rename the file", name.display()))
         })?;
         Ok(Self::Table(pattern, Options { types, read: readings, ..Options::default() }))
     }
@@ -87,11 +87,11 @@ fn looks_like_table(path: &Path) -> bool {
 
 fn json_input(from: PathBuf, read: &[String], types: &[(String, String)]) -> Result<Input, Error> {
     if !types.is_empty() {
-        return Err(Error::BadInput("--types is for CSV, Parquet and workbooks".to_owned()));
+        return Err(Error::bad_input("--types is for CSV, Parquet and workbooks"));
     }
     let mut input = Input { path: (from.as_os_str() != "-").then_some(from), ..Input::default() };
     for option in read {
-        let wrong = |expected| Error::BadInput(format!("--read {option}: expected {expected}"));
+        let wrong = |expected| Error::bad_input(format!("--read {option}: expected {expected}"));
         match option.split_once('=').map(|(key, value)| (key, value.trim_matches(['"', '\'']))) {
             Some(("encoding", label)) => {
                 let labels = "a WHATWG label such as utf-16le, latin1, windows-1252 or shift_jis";
@@ -117,13 +117,13 @@ pub(super) async fn convert(
     (options, max_rejects): (Options, MaxRejects),
 ) -> Result<Converted, Error> {
     if !plan.has_columns() {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "this stream has no columns for the rows of '{pattern}', because a TOML plan has made it: publish JSON, which \
              `cortado sql \"COPY (FROM 'FILE') TO 'events.ndjson'\"` makes"
         )));
     }
     let columns =
-        plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::Incomplete)?;
+        plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::incomplete)?;
     let file =
         NamedTempFile::new().map_err(|source| Error::io("write", &options.temporary, source))?;
     let (mut session, progress) =

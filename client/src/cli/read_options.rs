@@ -26,7 +26,7 @@ impl FromStr for ReadOption {
 
     fn from_str(text: &str) -> Result<Self, Error> {
         let (name, value) = text.split_once('=').ok_or_else(|| {
-            Error::BadInput(format!(
+            Error::bad_input(format!(
                 "'{text}': expected KEY=VALUE or TABLE.KEY=VALUE, such as delimiter=;"
             ))
         })?;
@@ -84,7 +84,7 @@ pub(super) fn overrule(
                 None => {
                     let known = tables.join(", ");
                     let message = format!("{option}: the plan has no such table; it has {known}");
-                    return Err(Error::BadInput(message));
+                    return Err(Error::bad_input(message));
                 }
             },
             None => tables.clone(),
@@ -109,7 +109,7 @@ pub(super) fn overrule(
     match Plan::parse(&text) {
         Ok(plan) => Ok(PlanSource { plan, text }),
         Err(error) if error.line > own_lines => {
-            Err(Error::BadInput(format!("--read: {}", error.message)))
+            Err(Error::bad_input(format!("--read: {}", error.message)))
         }
         Err(_) => PlanSource::parse(text, name),
     }

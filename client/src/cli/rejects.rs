@@ -60,7 +60,7 @@ pub(super) fn check(
         })
     });
     why.map_or(Ok(()), |why| {
-        Err(Error::Ended(format!("{why}; see them with: cortado rejects {job}")))
+        Err(Error::ended(format!("{why}; see them with: cortado rejects {job}")))
     })
 }
 
@@ -78,7 +78,7 @@ fn check_tables(receipt: &Receipt, job: JobId) -> Result<(), Error> {
         Some(Misspelled::Number) => " (the plan's table may name `units` and separators)",
         None => "",
     };
-    Err(Error::Ended(format!(
+    Err(Error::ended(format!(
         "table {}: all {} rows were rejected, most of them because of {why}{hint}; see them with: \
                  cortado rejects {job}. --max-rejects 100% allows it",
         table.name, table.rows_in
@@ -92,7 +92,7 @@ fn check_queries(receipt: &Receipt, job: JobId) -> Result<(), Error> {
             && tables.iter().any(|table| table.rows_rejected > 0)
     });
     failed.map_or(Ok(()), |tables| {
-        Err(Error::Ended(format!(
+        Err(Error::ended(format!(
             "{}: none of its rows can be computed; see them with: cortado rejects {job}. --max-rejects 100% allows it",
             tables[0].output
         )))

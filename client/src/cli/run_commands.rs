@@ -70,9 +70,7 @@ pub(super) async fn run(
     let may_begin_again = arguments.job.is_none() && !arguments.detach;
     let depth = if may_begin_again { Depth::Sample } else { Depth::AllRows };
     match attempt(Arc::clone(&cluster), arguments.clone(), depth, output).await {
-        Err(Error::Ended(why))
-            if may_begin_again && SqlState::of_message(&why) == Some(SqlState::WRONG_GUESS) =>
-        {
+        Err(Error::Ended(why)) if may_begin_again && why.code == Some(SqlState::WRONG_GUESS) => {
             attempt(cluster, arguments, Depth::AfterMisfit, output).await
         }
         outcome => outcome,
@@ -105,7 +103,7 @@ async fn attempt(
         (overrule(PlanSource::load(&plan)?, &read, &plan)?, None)
     } else {
         let message = format!("--types is for SQL; {plan} says the types of its columns itself");
-        return Err(Error::BadInput(message));
+        return Err(Error::bad_input(message));
     };
     rest.to.check(source.plan.outputs().count(), output.json)?;
     let mut spool = Spool::of(id, &rest.data);
@@ -133,7 +131,7 @@ async fn plan_sql(
 ) -> Result<Planned, Error> {
     if Spool::is_meant(data) {
         let message = "--data - is for TOML plans: for SQL, write the input into a file";
-        return Err(Error::BadInput(message.to_owned()));
+        return Err(Error::bad_input(message));
     }
     let script = Script::load(path.as_ref())?;
     let options = Options {
@@ -157,7 +155,7 @@ async fn plan_sql(
             }
         }
     }
-    Ok(session.plan_reports(name, &script, depth, &SqlProgress::new()).await?)
+    session.plan_reports(name, &script, depth, &SqlProgress::new()).await
 }
 
 async fn existing(cluster: &Cluster, job: JobId) -> Result<Option<JobSpec>, Error> {
@@ -172,7 +170,7 @@ async fn receive(job: JobId, plan: &Plan) -> Result<Spool, Error> {
     let plan = plan.clone();
     let filled = tokio::task::spawn_blocking(move || Spool::fill(job, &plan));
     tokio::select! {
-        filled = filled => filled.map_err(|error| Error::BadInput(error.to_string()))?,
+        filled = filled => filled.map_err(|error| Error::bad_input(error.to_string()))?,
         interrupted = interrupted() => {
             Spool::abandon(job);
             Err(interrupted.err().unwrap_or_else(|| signals::interrupted("nothing was sent")))
@@ -224,7 +222,7 @@ async fn submit(
     detachable(id, rest, again, async {
         let spec = match exists {
             Some(spec) if !Sniffed::is_completion(&spec.plan_toml, &work.source.text) => {
-                return Err(Error::BadInput(format!("job {id} exists and runs another plan")));
+                return Err(Error::bad_input(format!("job {id} exists and runs another plan")));
             }
             Some(_) => {
                 let (spec, _) = job::open(cluster, id, &rest.data).await?;
@@ -273,21 +271,20 @@ pub(super) async fn resume(
     to.out.as_deref().map_or(Ok(()), files::check_folder)?;
     let rest = Rest { data, to, detach, max_rejects, done: AtomicBool::new(false) };
     if Spool::is_meant(&rest.data) {
-        return Err(Error::BadInput(
+        return Err(Error::bad_input(
             "standard input can't be read a second time: name the folder that the interrupted command \
-             printed, or one with the same file"
-                .to_owned(),
+             printed, or one with the same file",
         ));
     }
     if job.is_writer() && detach {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "the rows of job {job} need this client until they are committed; leave out --detach"
         )));
     }
     let again = || format!("resume {job}");
     let resumed = detachable(job, &rest, again, async {
         if job.is_writer() {
-            Session::resumable(job, &PlanSource::of_job(&job::spec(&cluster, job).await?)?.plan)?;
+            Session::resumable(job, &PlanSource::of_job(&job::spec(&*cluster, job).await?)?.plan)?;
         }
         let (spec, _) = job::open(&cluster, job, &rest.data).await?;
         rest.announce(job, output)?;
@@ -306,13 +303,16 @@ async fn go_on(
 ) -> Result<(), Error> {
     let progress = ProgressBar::new();
     progress.note(Progress::Job(spec.job));
-    let status = job::status(cluster, spec.job, std::time::Duration::ZERO).await?;
-    if let Some(error) = job::ended(&status) {
+    let status = job::status(&**cluster, spec.job, std::time::Duration::ZERO).await?;
+    if let Some(error) = Error::of_job(&status) {
         return Err(error);
     }
     if !status.state.is_final() {
         let sent = job::send_missing(cluster, &spec, &rest.data, &progress).await;
-        if let Err(Error::BadInput(_) | Error::Io { .. }) = &sent {
+        if let Err(
+            Error::BadInput(_) | Error::Conflict(_) | Error::Forbidden(_) | Error::Io { .. },
+        ) = &sent
+        {
             progress.finish();
             output::note(&format!(
                 "job {0} counts nothing and waits for the rest; give it up with: cortado cancel {0}",

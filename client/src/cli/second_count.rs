@@ -187,7 +187,7 @@ fn verdict(wrong: &[String]) -> Result<(), Error> {
     if wrong.len() > SHOWN {
         message.push_str(&format!("\nand {} more; --json has all", wrong.len() - SHOWN));
     }
-    Err(Error::Incomplete(message))
+    Err(Error::incomplete(message))
 }
 
 /// Prints the events that a metric, or a row of a view, counts.
@@ -206,7 +206,7 @@ pub(super) async fn trace(
     let is_traced = |row: &&cortado_stream::RowAt| row.row.get("metric_id") == Some(&metric.into());
     let Some(row) = published.rows.iter().find(is_traced) else {
         let message = format!("there is no metric '{metric}': cortado events metrics lists them");
-        return Err(Error::NotFound(message));
+        return Err(Error::not_found(message));
     };
     tell_gone(&stood);
     let ids = count.traced(&published.rows);
@@ -259,13 +259,13 @@ pub(super) async fn replay(
             if newest.is_none()
                 && stood.status.publishers.iter().all(|listed| listed.publisher.name != name)
             {
-                return Err(Error::NotFound(format!(
+                return Err(Error::not_found(format!(
                     "there is no publisher '{name}': cortado events status"
                 )));
             }
             if times.0 > times.1 {
                 let message = format!("publisher '{name}' has no event in batch {from} or later");
-                return Err(Error::NotFound(message));
+                return Err(Error::not_found(message));
             }
             plan.span_of(times.0, times.1)
         }

@@ -35,14 +35,14 @@ impl Spool {
         if stdin.is_terminal() {
             let message =
                 "--data - reads standard input, which is a terminal: pipe the data into it";
-            return Err(Error::BadInput(message.to_owned()));
+            return Err(Error::bad_input(message));
         }
         Self::write(&folder(job), plan, stdin.lock())
     }
 
     fn write(folder: &Path, plan: &Plan, mut input: impl Read) -> Result<Self, Error> {
         let [table] = plan.tables() else {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "--data - is for plans with one table, and this one has {}: write the files into a folder",
                 plan.tables().len()
             )));
@@ -53,7 +53,7 @@ impl Spool {
                 return failed(error);
             }
             let folder = folder.display();
-            Error::BadInput(format!(
+            Error::bad_input(format!(
                 "the input of an interrupted command is in {folder}: go on with --data {folder}, or delete it"
             ))
         })?;
@@ -65,7 +65,7 @@ impl Spool {
         match written {
             Ok(0) => {
                 spool.remove();
-                Err(Error::BadInput("nothing arrived at standard input".to_owned()))
+                Err(Error::bad_input("nothing arrived at standard input"))
             }
             Ok(_) => Ok(spool),
             Err(error) => {

@@ -50,12 +50,12 @@ pub(super) async fn run(
     if !data.is_dir() {
         let message =
             format!("--data {}: expected the folder that holds the files", data.display());
-        return Err(Error::BadInput(message));
+        return Err(Error::bad_input(message));
     }
     let asks = asks && file.is_none();
     let script = match (statements, file) {
         (Some(text), _) if text.ends_with(".sql") && !text.contains(char::is_whitespace) => {
-            return Err(Error::BadInput(format!("a file needs -f: cortado sql -f {text}")));
+            return Err(Error::bad_input(format!("a file needs -f: cortado sql -f {text}")));
         }
         (Some(text), _) => Some(Script::parse(&statement_for(&text).unwrap_or(text))),
         (None, Some(path)) if path.as_os_str() != "-" => Some(Script::load(&path)),
@@ -68,9 +68,7 @@ pub(super) async fn run(
         check(script, detach)?;
         script.check_closed().inspect_err(|error| tell_code(error, output))?;
     } else if idempotency_key.is_some() {
-        return Err(Error::BadInput(
-            "--idempotency-key is for one script, not for the prompt".to_owned(),
-        ));
+        return Err(Error::bad_input("--idempotency-key is for one script, not for the prompt"));
     }
     let options = Options {
         data: data.clone(),
@@ -106,7 +104,7 @@ pub(super) async fn run(
 /// Checks that a script has statements, and that `--detach` can leave its job to the cluster.
 fn check(script: &Script, detach: bool) -> Result<(), Error> {
     use Statement::{Copy, CreateTable, Insert, Query};
-    let refused = |message: &str| Err(Error::BadInput(message.to_owned()));
+    let refused = |message: &str| Err(Error::bad_input(message));
     match script.statements() {
         [] => refused("there is no statement; try: cortado sql \"SELECT * FROM 'sales.csv'\""),
         [Query(_) | Copy { .. } | CreateTable(_) | Insert(_)] => Ok(()),
@@ -116,7 +114,7 @@ fn check(script: &Script, detach: bool) -> Result<(), Error> {
 }
 
 /// Gives programs the SQLSTATE of an error. Standard output has only rows.
-fn tell_code(error: &cortado_sdk::Error, output: Output) {
+fn tell_code(error: &Error, output: Output) {
     if output.json {
         output::note(
             &json!({ "error": error.to_string(), "code": error.code().to_string() }).to_string(),
@@ -159,7 +157,7 @@ impl Command {
             let (printer, is_local) = (self.printer.clone(), self.is_local);
             let printed = tokio::task::spawn_blocking(move || printer.print(&answer, is_local));
             tokio::select! {
-                printed = printed => printed.map_err(|error| Error::Incomplete(error.to_string()))??,
+                printed = printed => printed.map_err(|error| Error::incomplete(error.to_string()))??,
                 interruption = self.signals.next() => {
                     self.must_end = interruption == Interruption::System;
                     self.printer.stop();
@@ -227,7 +225,7 @@ impl Command {
                 Ok(script) => self.run(&script).await,
                 Err(error) => {
                     self.session.fail_transaction();
-                    Err(error.into())
+                    Err(error)
                 }
             };
             let names = match ran {
@@ -248,7 +246,7 @@ impl Command {
 
     async fn names(&mut self) -> Result<BTreeSet<String>, Error> {
         tokio::select! {
-            names = self.session.names() => Ok(names?),
+            names = self.session.names() => names,
             interruption = self.signals.next() => Err(self.cancel(interruption).await),
         }
     }

@@ -85,15 +85,15 @@ enum Job {
 
 fn check(options: &CoffeeOptions) -> Result<(), Error> {
     if options.months.is_empty() {
-        return Err(Error::BadInput("no months given: expected for example 202401,202501".into()));
+        return Err(Error::bad_input("no months given: expected for example 202401,202501"));
     }
     let mut months = options.months.clone();
     months.sort_unstable();
     if let Some(pair) = months.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(Error::BadInput(format!("month {} is given twice", pair[0])));
+        return Err(Error::bad_input(format!("month {} is given twice", pair[0])));
     }
     if options.users == 0 || options.users > u64::from(u32::MAX) {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} users: expected 1 to {}",
             options.users,
             u32::MAX
@@ -110,7 +110,7 @@ fn prepare(path: &Path, names: &[String], folder: &str) -> Result<(), Error> {
         let entry = entry.map_err(|source| Error::io("read", path, source))?;
         let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
         if name.ends_with(".csv") && !names.contains(&name) {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "{} is in the way: it is not part of the new dataset, but would be read with it; \
                  choose another --out or delete it",
                 entry.path().display()

@@ -51,7 +51,7 @@ pub(super) fn check_empty(dir: &Path) -> Result<(), Error> {
         !hidden && !empty
     };
     if fs::read_dir(dir).is_ok_and(|entries| entries.flatten().any(counts)) {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} is not empty; choose another folder, or remove what is in it",
             dir.display()
         )));

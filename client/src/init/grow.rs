@@ -50,7 +50,7 @@ pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, E
         (Some(file), _) => Configuration::read(file)?,
         (None, Some(first)) => first,
         (None, None) => {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "{} holds no node's {CONFIG}, whose settings the new node would copy: fetch one from a host, and \
                  name it with --like",
                 dir.display()
@@ -109,7 +109,7 @@ fn check_unused(others: &[Configuration], name: NodeId, host: &Host) -> Result<(
         } else {
             continue;
         };
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} has {taken} already: choose another one, or remove that folder if its node is gone for good",
             other.file.display()
         )));
@@ -135,7 +135,7 @@ impl Configuration {
     }
 
     fn refuse(&self, why: &str) -> Error {
-        Error::BadInput(format!("{} {why}", self.file.display()))
+        Error::bad_input(format!("{} {why}", self.file.display()))
     }
 
     fn seeds(&self, cluster: &str) -> Result<Vec<String>, Error> {

@@ -25,7 +25,9 @@ impl Host {
             return Ok(Self::Address(address));
         }
         let bad = |why: &str| {
-            Err(Error::BadInput(format!("'{text}' is no host: expected a name or an address{why}")))
+            Err(Error::bad_input(format!(
+                "'{text}' is no host: expected a name or an address{why}"
+            )))
         };
         if text.is_empty() {
             return bad("; is there a comma too many?");
@@ -82,7 +84,7 @@ pub(super) fn check_different(hosts: &[Host]) -> Result<(), Error> {
                 Host::Address(address) => address.to_string(),
                 Host::Name(name) => name.clone(),
             };
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "the host {name} is named twice: each node needs one of its own; for several nodes \
                  on one machine see `cortado local up`"
             )));
@@ -90,7 +92,7 @@ pub(super) fn check_different(hosts: &[Host]) -> Result<(), Error> {
         if let Host::Address(address) = host
             && address.is_unspecified()
         {
-            return Err(Error::BadInput(format!("'{address}' is no address of a host")));
+            return Err(Error::bad_input(format!("'{address}' is no address of a host")));
         }
     }
     Ok(())

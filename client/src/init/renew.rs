@@ -51,7 +51,7 @@ pub fn renew(
             Some(node) if settings.string("cluster") == Some(&cluster) => {
                 Ok((folder, node, settings))
             }
-            _ => Err(Error::BadInput(format!(
+            _ => Err(Error::bad_input(format!(
                 "{} is not of a node of the cluster {cluster}",
                 file.display()
             ))),

@@ -36,7 +36,7 @@ impl Settings {
 
     pub(crate) fn read(file: &Path) -> Result<Self, Error> {
         let text = fs::read_to_string(file).map_err(|source| Error::io("read", file, source))?;
-        Self::parse(text).map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))
+        Self::parse(text).map_err(|error| Error::bad_input(format!("{}: {error}", file.display())))
     }
 
     /// Replaces a file in one step.

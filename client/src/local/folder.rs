@@ -64,14 +64,14 @@ impl Folder {
         let path = absolute(path)?;
         let marker = path.join(MARKER);
         let text = fs::read_to_string(&marker).map_err(|_| {
-            Error::BadInput(format!(
+            Error::bad_input(format!(
                 "{} is not a local cluster (no {MARKER}); make one with `cortado local up --dir {}`",
                 path.display(),
                 path.display()
             ))
         })?;
         let wanted = toml::from_str(&text)
-            .map_err(|error| Error::BadInput(format!("{}: {error}", marker.display())))?;
+            .map_err(|error| Error::bad_input(format!("{}: {error}", marker.display())))?;
         Ok(Self { path, wanted, lock: None })
     }
 
@@ -102,7 +102,7 @@ impl Folder {
         for entry in entries {
             let name = entry.map_err(|source| Error::io("read", &path, source))?.file_name();
             if name != LOCK {
-                return Err(Error::BadInput(format!(
+                return Err(Error::bad_input(format!(
                     "{} is neither empty nor a local cluster (it holds {}); choose another --dir",
                     path.display(),
                     name.to_string_lossy()
@@ -166,7 +166,7 @@ impl Folder {
         let names: Vec<String> = nodes.iter().map(|node| node.name().to_string()).collect();
         match nodes.iter().position(|node| node.name() == name) {
             Some(at) => Ok(nodes.swap_remove(at)),
-            None => Err(Error::NotFound(format!(
+            None => Err(Error::not_found(format!(
                 "there is no node {name} in {}; there are {}",
                 self.path.display(),
                 names.join(", ")

@@ -42,9 +42,8 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
     let first = nodes.last().and_then(number).unwrap_or(0) + 1;
     for index in first..first + count {
         let draw = |bound: u16| random.below(u64::from(bound)) as u16;
-        let claim = ports::pick(&taken, draw).ok_or_else(|| {
-            Error::Unreachable("no free ports found on the loopback interface".into())
-        })?;
+        let claim = ports::pick(&taken, draw)
+            .ok_or_else(|| Error::unreachable("no free ports found on the loopback interface"))?;
         let name = format!("node-{index}").parse().expect("a valid node name");
         let zone = ZONES
             .take(folder.wanted.zones.unwrap_or(0).into())

@@ -78,7 +78,7 @@ impl NodeFolder {
         let file = node_dir.config();
         let text = fs::read_to_string(&file).map_err(|source| Error::io("read", &file, source))?;
         let config = toml::from_str(&text)
-            .map_err(|error| Error::BadInput(format!("{}: {error}", file.display())))?;
+            .map_err(|error| Error::bad_input(format!("{}: {error}", file.display())))?;
         Ok(Self { node_dir, config })
     }
 
@@ -202,7 +202,7 @@ impl NodeFolder {
         };
         match self.ports().iter().find(|port| taken(port)) {
             // Checked after the ports: a peer may have just started the node.
-            Some(port) if self.process().is_none() => Err(Error::BadInput(format!(
+            Some(port) if self.process().is_none() => Err(Error::bad_input(format!(
                 "port {port} of {} is in use, perhaps by the node of a folder that this one was copied \
                  from: end that one, or give this one other ports in {}",
                 self.name(),
@@ -218,7 +218,7 @@ impl NodeFolder {
     /// [`Error::BadInput`] if it does not run.
     pub fn signal(&self, signal: Signal) -> Result<ProcessId, Error> {
         self.process().filter(|process| process.signal(signal)).ok_or_else(|| {
-            Error::BadInput(format!("{} does not run; see `cortado local up`", self.name()))
+            Error::bad_input(format!("{} does not run; see `cortado local up`", self.name()))
         })
     }
 
@@ -246,7 +246,7 @@ impl NodeFolder {
         if process.wait_end(KILL_WAIT) {
             return Ok(false);
         }
-        Err(Error::Unreachable(format!(
+        Err(Error::unreachable(format!(
             "{} (process {}) does not end, not even by SIGKILL; it may be waiting for a disk",
             self.name(),
             process.pid
@@ -259,7 +259,7 @@ impl NodeFolder {
     /// [`Error::BadInput`] if it runs, [`Error::Io`] if the data can't be deleted.
     pub fn wipe_disk(&self) -> Result<(), Error> {
         if self.process().is_some() {
-            return Err(Error::BadInput(format!(
+            return Err(Error::bad_input(format!(
                 "{} runs; stop it first with `cortado local stop {}` or `kill`",
                 self.name(),
                 self.name()
@@ -299,7 +299,7 @@ pub(super) fn daemon() -> Result<PathBuf, Error> {
     }
     let beside = std::env::current_exe().ok().and_then(|path| Some(path.parent()?.join(DAEMON)));
     beside.filter(|path| path.is_file()).ok_or_else(|| {
-        Error::BadInput(format!(
+        Error::bad_input(format!(
             "{DAEMON} is not beside this program; build it (`cargo build --release`) or name it in \
              {DAEMON_VARIABLE}"
         ))

@@ -47,7 +47,7 @@ fn check_release(daemon: &Path) -> Result<(), Error> {
     if said.split_whitespace().nth(1) == Some(own) {
         return Ok(());
     }
-    Err(Error::BadInput(format!(
+    Err(Error::bad_input(format!(
         "{} is not of release {own}, like this program, but says '{}': replace both; no node was stopped",
         daemon.display(),
         said.trim()
@@ -61,7 +61,7 @@ fn check_configuration(daemon: &Path, node: &NodeFolder) -> Result<(), Error> {
     let said = run(&mut health)?;
     if said.status.code() == Some(WRONG_CONFIGURATION) {
         let why = String::from_utf8_lossy(&said.stderr);
-        return Err(Error::BadInput(format!("no node was stopped: {}", why.trim())));
+        return Err(Error::bad_input(format!("no node was stopped: {}", why.trim())));
     }
     Ok(())
 }

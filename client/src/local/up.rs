@@ -110,7 +110,7 @@ pub async fn up_in_zones(
     zones: Option<u8>,
 ) -> Result<UpReport, Error> {
     if let Some(zones) = zones.filter(|zones| !(1..=ZONES.count()).contains(&usize::from(*zones))) {
-        return Err(Error::BadInput(format!("--zones {zones}: expected 1 to {}", ZONES.count())));
+        return Err(Error::bad_input(format!("--zones {zones}: expected 1 to {}", ZONES.count())));
     }
     let folder = if Folder::exists(path) {
         Folder::open_locked(path)?
@@ -130,7 +130,7 @@ pub async fn up_in_zones(
         Folder::create(path, wanted)?
     };
     if zones.is_some() && zones != folder.wanted.zones {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} exists with other zones; leave --zones out, and set `zone` in each node's node.toml",
             path.display()
         )));
@@ -139,7 +139,7 @@ pub async fn up_in_zones(
     if let Some(nodes) =
         options.nodes.of_existing().filter(|nodes| existing > 0 && usize::from(*nodes) != existing)
     {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "{} has {existing} nodes already, --nodes says {nodes}; leave it out, or add nodes with \
              `cortado local add`",
             path.display()
@@ -167,7 +167,7 @@ pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
     let existing = folder.nodes()?;
     let nodes = existing.len();
     if count == 0 || nodes + usize::from(count) > limits::MEMBERS {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "--count {count}: a cluster has at most {} nodes, this one has {nodes}",
             limits::MEMBERS
         )));
@@ -193,7 +193,7 @@ pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<(bool, Option<S
             Err(why) => why,
         };
         if why.is_refusal() {
-            return Err(Error::Unreachable(format!("{} has started, but {why}", node.name())));
+            return Err(Error::unreachable(format!("{} has started, but {why}", node.name())));
         }
         give_up(deadline, std::slice::from_ref(node), "does not answer")?;
         tokio::time::sleep(ASK_EVERY).await;
@@ -208,10 +208,13 @@ fn time_for(nodes: usize) -> Duration {
 fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
     let Options { replicas, min_copies, .. } = *options;
     if nodes == 0 || usize::from(nodes) > limits::MEMBERS {
-        return Err(Error::BadInput(format!("--nodes {nodes}: expected 1 to {}", limits::MEMBERS)));
+        return Err(Error::bad_input(format!(
+            "--nodes {nodes}: expected 1 to {}",
+            limits::MEMBERS
+        )));
     }
     if min_copies == 0 || min_copies > replicas {
-        return Err(Error::BadInput(format!(
+        return Err(Error::bad_input(format!(
             "--min-copies {min_copies}: expected 1 to the number of replicas ({replicas})"
         )));
     }
@@ -270,7 +273,7 @@ pub(super) async fn start_and_await(
         }
     };
     let view = running.first().and_then(|node| views.remove(&node.name()));
-    let view = view.ok_or_else(|| Error::BadInput("the cluster has no nodes".into()))?;
+    let view = view.ok_or_else(|| Error::bad_input("the cluster has no nodes"))?;
     // The catalog begins only while all nodes run. This waits for it, and `cortado nodes` says why if it does not come.
     let _ = cluster
         .ask(running[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
@@ -289,7 +292,7 @@ pub(super) async fn start_and_await(
 
 /// The error about a node that ran already, and refuses this client.
 fn refused(node: &NodeFolder, why: &str) -> Error {
-    Error::BadInput(format!(
+    Error::bad_input(format!(
         "{} runs already, but {why}. If it is of another release, `cortado local restart` upgrades the cluster",
         node.name()
     ))
@@ -323,7 +326,7 @@ fn give_up(
         let tail = node.log_tail(LOG_LINES);
         message.push_str(&format!("\n--- {}\n{tail}", node.path().join("node.log").display()));
     }
-    Err(Error::Unreachable(message))
+    Err(Error::unreachable(message))
 }
 
 #[cfg(test)]

@@ -104,7 +104,7 @@ impl Maker {
         };
         if let Err(Stop::Failed(error)) = done {
             // Fails only if the receiver is gone.
-            let _ = self.sender.blocking_send(Read::Failed(error.into_sdk()));
+            let _ = self.sender.blocking_send(Read::Failed(error));
         }
         checked
     }
@@ -186,12 +186,12 @@ impl Maker {
 
     fn last(&mut self, sent_at_ms: i64) -> Result<(), Stop> {
         let read = self.numbering.last(sent_at_ms);
-        self.hand_over(read.map_err(|error| Stop::Failed(error.into()))?)
+        self.hand_over(read.map_err(Stop::Failed)?)
     }
 
     fn send(&mut self, payload: Bytes, low_ms: i64, sent_at_ms: i64) -> Result<(), Stop> {
         let read = self.numbering.batch(payload, low_ms, sent_at_ms);
-        self.hand_over(read.map_err(|error| Stop::Failed(error.into()))?.ok_or(Stop::Left)?)
+        self.hand_over(read.map_err(Stop::Failed)?.ok_or(Stop::Left)?)
     }
 
     fn hand_over(&self, read: Read) -> Result<(), Stop> {

@@ -67,7 +67,7 @@ impl<'r> Run<'r> {
             if events != read {
                 (read, advanced_at) = (events, Instant::now());
             } else if advanced_at.elapsed() >= self.cluster.patience() {
-                return Err(Error::Unreachable("the stream has not read them yet".to_owned()));
+                return Err(Error::unreachable("the stream has not read them yet"));
             }
             tokio::time::sleep((began.elapsed() / 4).clamp(PAUSE, stream::POLL_EVERY)).await;
         }

@@ -67,7 +67,7 @@ impl Text {
 
     fn without_object(&self, is_all: bool) -> Error {
         let part = if is_all { "" } else { " in its first 16 MiB" };
-        Error::BadInput(format!(
+        Error::bad_input(format!(
             "{} has no JSON object{part}, so no event was sent: expected NDJSON, objects or an array of them. \
              For CSV, say --read format=csv; for text that is not UTF-8, --read encoding=LABEL",
             self.name.display()
@@ -96,7 +96,7 @@ impl Text {
     /// Fails if the framer had to drop text that may hold events.
     pub(super) fn check_overflow(&self, framer: &Framer) -> Result<(), Error> {
         framer.overflow().map_or(Ok(()), |line| {
-            Err(Error::BadInput(format!(
+            Err(Error::bad_input(format!(
                 "{}: the JSON that begins on line {line} is broken or too long, and its dead letter has only \
                  the first 64 KiB. All other events were sent: fix that part and publish it",
                 self.name.display()

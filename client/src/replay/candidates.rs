@@ -117,11 +117,9 @@ impl<'p> Candidates<'p> {
                         history::each_event(cluster, job, (&listed.publisher, from..to), compare)
                             .await?;
                     if next < to {
-                        return Err(cluster
-                            .unreachable(
-                                "events that may have the ids of the dead letters can't be read",
-                            )
-                            .into());
+                        return Err(cluster.unreachable(
+                            "events that may have the ids of the dead letters can't be read",
+                        ));
                     }
                 }
             }

@@ -89,7 +89,7 @@ pub(crate) fn write_report(
     let failed = |source| Error::io("write", to, source);
     match format {
         ResultFormat::Csv => std::io::copy(&mut report.open()?, out).map(drop).map_err(failed),
-        ResultFormat::Ndjson => Ok(JsonRows::of(report)?.write_objects(out, to)?),
+        ResultFormat::Ndjson => JsonRows::of(report)?.write_objects(out, to),
         ResultFormat::Parquet => parquet::write(report, out, failed),
     }
 }

@@ -40,7 +40,7 @@ impl<'s> Heads<'s> {
             let rows = rows.take(count.saturating_add(1)).collect();
             if reader.is_within_row() && csv.len() < KEPT_BYTES {
                 let name = &file.name;
-                return Err(Error::Incomplete(format!(
+                return Err(Error::incomplete(format!(
                     "{name} can't be shown: it ends within a row"
                 )));
             }

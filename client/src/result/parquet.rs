@@ -73,19 +73,19 @@ pub(super) fn write(
                 });
                 let shown = || String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
                 column.push(value).ok_or_else(|| match column.store {
-                    Store::Timestamp { nanos: true, .. } => Error::BadInput(format!(
+                    Store::Timestamp { nanos: true, .. } => Error::bad_input(format!(
                         "{}: Parquet has no type for nanoseconds and the time {} in one column: choose \
                          another --format",
                         report.columns[at].0,
                         shown()
                     )),
-                    Store::Decimal(scale) => Error::BadInput(format!(
+                    Store::Decimal(scale) => Error::bad_input(format!(
                         "{}: {} does not fit Parquet's {DIGITS} digits beside values with {scale} fractional ones: \
                          round the column, or choose another --format",
                         report.columns[at].0,
                         shown()
                     )),
-                    _ => report.unreadable(shown()).into(),
+                    _ => report.unreadable(shown()),
                 })?;
             }
             count += 1;

@@ -50,7 +50,7 @@ pub(crate) async fn wait(
         if is_suspended || !for_all && changed_at.elapsed() >= cluster.patience() {
             let why = now.waits_for.unwrap_or_else(|| "it does not advance".to_owned());
             let message = format!("stream '{name}' was stopped and has not ended yet: {why}");
-            return Err(Error::Unreachable(message));
+            return Err(Error::unreachable(message));
         }
         before = now;
     }

@@ -1,18 +1,19 @@
-//! Why a statement fails.
+//! The one error type of the library, of sessions and of the command line.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use cortado_engine::CompileError;
 use cortado_engine::sql::{Diagnostic, SqlError, SqlState};
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::Object;
 use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::job::{JobState, JobStatus};
 
-/// Why a statement has failed. The statements before it have run.
+/// Why a call has failed. The variant says what the caller can do.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The text has a mistake.
+    /// A text of SQL has a mistake.
     #[error("{shown}")]
     Mistake {
         /// The mistake, with its place in the script.
@@ -29,16 +30,16 @@ pub enum Error {
     /// A name is taken, or a file is incomplete.
     #[error("{0}")]
     Conflict(Diagnostic),
-    /// There is no such job or dataset.
+    /// There is no such job, node, table or dataset.
     #[error("{0}")]
     NotFound(Diagnostic),
     /// The job failed or was cancelled.
     #[error("{0}")]
     Ended(Diagnostic),
-    /// A result is not what it should be.
+    /// A result is incomplete, or a check has found a mismatch.
     #[error("{0}")]
     Incomplete(Diagnostic),
-    /// The cluster can't be reached. A job that was submitted may go on.
+    /// The cluster can't be reached, or makes no progress. A job that was submitted may go on.
     #[error("{0}")]
     Unreachable(Diagnostic),
     /// A file can't be read or written.
@@ -51,6 +52,15 @@ pub enum Error {
         /// The error of the system.
         source: io::Error,
     },
+    /// The user has interrupted a command; its job continues in the cluster.
+    #[error("interrupted; job {0} stays in the cluster")]
+    Detached(JobId),
+    /// The user has interrupted a command, which has said what became of its work.
+    #[error("interrupted")]
+    Interrupted,
+    /// The reader of a command's standard output has closed it.
+    #[error("standard output is closed")]
+    BrokenPipe,
 }
 
 /// Constructors of the variants that have only a message.
@@ -69,7 +79,26 @@ impl Error {
         incomplete: Incomplete, unreachable: Unreachable
     );
 
-    /// Its SQLSTATE. The variant says what the caller can do, and the code says what has happened.
+    /// The exit code of a command that ends with it.
+    #[must_use]
+    pub const fn exit_code(&self) -> u8 {
+        match self {
+            // The reader has all it wanted (`cortado jobs | head -1`).
+            Self::BrokenPipe => 0,
+            Self::Ended(_) => 1,
+            Self::Mistake { .. }
+            | Self::BadInput(_)
+            | Self::Forbidden(_)
+            | Self::Conflict(_)
+            | Self::Io { .. } => 2,
+            Self::NotFound(_) => 3,
+            Self::Incomplete(_) => 4,
+            Self::Unreachable(_) => 5,
+            Self::Detached(_) | Self::Interrupted => 130,
+        }
+    }
+
+    /// Its SQLSTATE, which says what has happened.
     #[must_use]
     pub fn code(&self) -> SqlState {
         let (message, otherwise) = match self {
@@ -77,7 +106,8 @@ impl Error {
             Self::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
                 return SqlState::DISK_FULL;
             }
-            Self::Io { .. } => return SqlState::IO,
+            Self::Io { .. } | Self::BrokenPipe => return SqlState::IO,
+            Self::Detached(_) | Self::Interrupted => return SqlState::CANCELLED,
             Self::BadInput(message) => (message, SqlState::INVALID_ARGUMENT),
             Self::Forbidden(message) => (message, SqlState::FORBIDDEN),
             Self::Conflict(message) => (message, SqlState::WRONG_STATE),
@@ -100,7 +130,7 @@ impl Error {
             | Self::Ended(why)
             | Self::Incomplete(why)
             | Self::Unreachable(why) => why.clone(),
-            Self::Mistake { .. } | Self::Io { .. } => self.to_string().into(),
+            _ => self.to_string().into(),
         }
     }
 

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use cortado_engine::MaxRejects;
 use cortado_protocol::stream::{Cursor, Place};
 
+use super::expected;
 use crate::Error;
 
 /// `cortado events …`
@@ -308,38 +309,37 @@ pub(crate) struct GeneratorArguments {
 
 fn region(text: &str) -> Result<String, Error> {
     if text.contains(['"', '\\']) {
-        return Err(Error::expected("a name without quotes and backslashes"));
+        return Err(expected("a name without quotes and backslashes"));
     }
     name(text)
 }
 
 fn place(text: &str) -> Result<Place, Error> {
-    Place::from_text(text).ok_or_else(|| Error::expected("the dead_id of a dead letter"))
+    Place::from_text(text).ok_or_else(|| expected("the dead_id of a dead letter"))
 }
 
 fn time(text: &str) -> Result<i64, Error> {
-    cortado_stream::parse_time(text)
-        .ok_or_else(|| Error::expected("a time such as 2026-11-30T12:00:00Z"))
+    cortado_stream::parse_time(text).ok_or_else(|| expected("a time such as 2026-11-30T12:00:00Z"))
 }
 
 fn pair(text: &str) -> Result<(String, String), Error> {
     let pair = text.split_once('=').map(|(field, text)| (field.to_owned(), text.to_owned()));
-    pair.ok_or_else(|| Error::expected("FIELD=TEXT"))
+    pair.ok_or_else(|| expected("FIELD=TEXT"))
 }
 
 fn cursor(text: &str) -> Result<Cursor, Error> {
-    Cursor::from_text(text).ok_or_else(|| Error::expected("the cursor of a line that was printed"))
+    Cursor::from_text(text).ok_or_else(|| expected("the cursor of a line that was printed"))
 }
 
 fn name(text: &str) -> Result<String, Error> {
     let most = cortado_protocol::limits::NAME_BYTES;
     let fine = !text.is_empty() && text.len() <= most && !text.chars().any(char::is_control);
-    if fine { Ok(text.to_owned()) } else { Err(Error::expected(format!("1 to {most} bytes"))) }
+    if fine { Ok(text.to_owned()) } else { Err(expected(format!("1 to {most} bytes"))) }
 }
 
 fn number(text: &str) -> Result<f64, Error> {
     let number = text.parse::<f64>().ok().filter(|number| (0.0..=1e9).contains(number));
-    number.ok_or_else(|| Error::expected("a number that is not negative"))
+    number.ok_or_else(|| expected("a number that is not negative"))
 }
 
 fn rate(text: &str) -> Result<f64, Error> {
@@ -347,11 +347,11 @@ fn rate(text: &str) -> Result<f64, Error> {
     if (0.001..=1e7).contains(&rate) {
         return Ok(rate);
     }
-    Err(Error::expected("0.001 to 10000000 events in a second"))
+    Err(expected("0.001 to 10000000 events in a second"))
 }
 
 fn chance(text: &str) -> Result<f64, Error> {
-    number(text).ok().filter(|chance| *chance <= 1.0).ok_or_else(|| Error::expected("0 to 1"))
+    number(text).ok().filter(|chance| *chance <= 1.0).ok_or_else(|| expected("0 to 1"))
 }
 
 fn seconds(text: &str) -> Result<f64, Error> {
@@ -360,7 +360,7 @@ fn seconds(text: &str) -> Result<f64, Error> {
         "" | "s" => 1.0,
         "m" => 60.0,
         "h" => 3_600.0,
-        _ => return Err(Error::expected("a time such as 60s, 5m or 1h")),
+        _ => return Err(expected("a time such as 60s, 5m or 1h")),
     };
     Ok(number(digits)? * unit)
 }

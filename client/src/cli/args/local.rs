@@ -103,10 +103,8 @@ impl DirArgument {
     pub(in crate::cli) fn or(&self, profile: Option<&Path>) -> Result<PathBuf, Error> {
         let dir = self.dir.as_deref().or(profile);
         dir.map(Path::to_owned).ok_or_else(|| {
-            Error::BadInput(
-                "which cluster? Give its folder with --dir, or with --cluster or in CORTADO_CLUSTER"
-                    .into(),
-            )
+            Error::bad_input(
+                "which cluster? Give its folder with --dir, or with --cluster or in CORTADO_CLUSTER")
         })
     }
 }

@@ -61,7 +61,7 @@ pub(in crate::cli) struct SqlArguments {
 /// Statements may begin with a comment, so they may begin like an option. A single word like that is none.
 fn statements(text: &str) -> Result<String, Error> {
     if text.starts_with('-') && !text.contains(char::is_whitespace) {
-        return Err(Error::BadInput("there is no such option; see cortado sql --help".to_owned()));
+        return Err(Error::bad_input("there is no such option; see cortado sql --help"));
     }
     Ok(text.to_owned())
 }
@@ -94,7 +94,7 @@ impl FromStr for Types {
         let (mut pairs, mut rest) = (Vec::new(), text);
         while !rest.trim().is_empty() {
             let (name, behind) = rest.split_once('=').ok_or_else(|| {
-                Error::BadInput(format!(
+                Error::bad_input(format!(
                     "'{rest}': expected COLUMN=TYPE, such as zip=text,price=decimal(10,2)"
                 ))
             })?;

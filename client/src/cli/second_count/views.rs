@@ -64,7 +64,7 @@ fn settled(status: &ViewStatus) -> Cut {
 
 #[expect(clippy::needless_pass_by_value, reason = "an argument of map_err")]
 fn failed(error: FinalError) -> Error {
-    Error::Incomplete(format!("a view can't be counted a second time: {error}"))
+    Error::incomplete(format!("a view can't be counted a second time: {error}"))
 }
 
 fn extent(status: &StreamStatus, times: Option<Range<i64>>) -> Extent {
@@ -104,7 +104,7 @@ impl Source<'_> {
             }
             before = after;
         }
-        Err(Error::Incomplete("views are replaced faster than their rows can be read".to_owned()))
+        Err(Error::incomplete("views are replaced faster than their rows can be read"))
     }
 
     /// Waits until a view has ended its first publication.
@@ -116,7 +116,7 @@ impl Source<'_> {
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
-        Err(Error::Incomplete(format!(
+        Err(Error::incomplete(format!(
             "view {name} has not published all rows of its present definition yet: try again later"
         )))
     }
@@ -135,7 +135,7 @@ impl Source<'_> {
             .chain(published.iter().map(|view| &view.settled))
             .for_each(|cut| least.join(cut));
         let columns =
-            plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::BadInput)?;
+            plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::bad_input)?;
         let partials = published.iter().map(|view| Partials::new(&view.view, &columns));
         let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;
         let (mut kept, date) = (KeptEvents::default(), views::epochs(cluster, job, plan).await?);
@@ -225,7 +225,7 @@ impl Source<'_> {
                 published = self.published(|view| view == name).await?;
             }
             if !published.iter().any(|view| view.rows.has(key)) {
-                return Err(Error::NotFound(format!(
+                return Err(Error::not_found(format!(
                     "no row has the key '{key}': `cortado events tail VIEW` prints the rows of a view with their keys"
                 )));
             }

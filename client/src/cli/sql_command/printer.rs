@@ -39,8 +39,8 @@ impl Printer {
         let (format, spreadsheet) = (arguments.format, arguments.spreadsheet);
         let printer = Self { out, format, spreadsheet, output, stops: Arc::default() };
         match &printer.out {
-            None if format == Some(RowFormat::Parquet) => Err(Error::BadInput(
-                "--format parquet writes a file, and none is named; say --out FILE".to_owned(),
+            None if format == Some(RowFormat::Parquet) => Err(Error::bad_input(
+                "--format parquet writes a file, and none is named; say --out FILE",
             )),
             out => printer
                 .check_destination(out.as_deref(), printer.format_of(out.as_deref()))
@@ -59,7 +59,7 @@ impl Printer {
             Some(count) => format!("{count} statements have rows to show"),
             None => "the prompt may have many".to_owned(),
         };
-        Err(Error::BadInput(format!(
+        Err(Error::bad_input(format!(
             "--out takes the rows of one statement, and {found}; COPY (query) TO 'name.csv' names its own file"
         )))
     }
@@ -76,20 +76,18 @@ impl Printer {
 
     fn check_destination(&self, file: Option<&Path>, format: RowFormat) -> Result<(), Error> {
         if self.spreadsheet && format != RowFormat::Csv {
-            return Err(Error::BadInput(
-                "--spreadsheet is for CSV, and no other format".to_owned(),
-            ));
+            return Err(Error::bad_input("--spreadsheet is for CSV, and no other format"));
         }
         let Some(path) = file.filter(|path| !is_device(path)) else { return Ok(()) };
         let name = path.display();
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         if path.is_dir() || path.as_os_str().is_empty() || name.to_string().ends_with('/') {
-            return Err(Error::BadInput(format!("'{name}' is a folder; expected a file's name")));
+            return Err(Error::bad_input(format!("'{name}' is a folder; expected a file's name")));
         }
         if ["gz", "zst", "bz2", "xz", "zip", "xlsx", "tsv"].iter().any(|known| extension == *known)
         {
             let message = format!("{name}: rows are written as .csv, .ndjson or .parquet");
-            return Err(Error::BadInput(message));
+            return Err(Error::bad_input(message));
         }
         if object_at(path)?.is_some() {
             return Ok(());
@@ -251,7 +249,7 @@ impl Printer {
 fn object_at(path: &Path) -> Result<Option<(Bucket, &str)>, Error> {
     let Some(url) = path.to_str().filter(|url| url.starts_with(SCHEME)) else { return Ok(None) };
     match Bucket::of(url).map_err(error_of)? {
-        (_, "") => Err(Error::BadInput(format!("'{url}' is a bucket; expected s3://BUCKET/KEY"))),
+        (_, "") => Err(Error::bad_input(format!("'{url}' is a bucket; expected s3://BUCKET/KEY"))),
         object => Ok(Some(object)),
     }
 }

@@ -98,7 +98,7 @@ impl Prompt {
         let mut line = tokio::task::spawn_blocking(move || lock(&editor).readline("sql> "));
         loop {
             tokio::select! {
-                line = &mut line => return line.map_err(|error| Error::Incomplete(error.to_string())),
+                line = &mut line => return line.map_err(|error| Error::incomplete(error.to_string())),
                 interruption = signals.next() => if interruption == Interruption::System {
                     // The editor still waits, and leaves the terminal in its own mode.
                     let _ = usual.and_then(|mode| termios::tcsetattr(io::stdin(), OptionalActions::Now, &mode));

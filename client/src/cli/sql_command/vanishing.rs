@@ -9,7 +9,7 @@ use crate::Error;
 /// Checks that a script which has run without a cluster has shown or exported what it has stored.
 pub(super) fn check(statements: &[Statement]) -> Result<(), Error> {
     let Some(name) = vanishing(statements) else { return Ok(()) };
-    Err(Error::BadInput(format!(
+    Err(Error::bad_input(format!(
         "nothing is stored: without a cluster, '{name}' ends with this command, and no later statement shows or \
          exports it. Name a cluster with --cluster or CORTADO_CLUSTER, or write CREATE TEMPORARY TABLE"
     )))

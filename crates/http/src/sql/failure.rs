@@ -85,6 +85,10 @@ impl SqlProblem {
             Error::Conflict(_) | Error::Ended(_) => StatusCode::CONFLICT,
             Error::Incomplete(_) => StatusCode::BAD_GATEWAY,
             Error::Unreachable(_) => StatusCode::SERVICE_UNAVAILABLE,
+            // Only a command ends like this.
+            Error::Detached(_) | Error::Interrupted | Error::BrokenPipe => {
+                StatusCode::INTERNAL_SERVER_ERROR
+            }
         };
         Refused::new(status, error.to_string()).into()
     }
