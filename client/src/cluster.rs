@@ -56,7 +56,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 /// How long the client tolerates refusals before it gives up: certificates may be about to change.
 const REFUSED_FOR: Duration = Duration::from_secs(3);
 /// How long a cluster may be silent before it counts as unreachable.
-pub const DEFAULT_PATIENCE: Duration = Duration::from_secs(30);
+const DEFAULT_PATIENCE: Duration = Duration::from_secs(30);
 
 /// How to reach the cluster.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +67,7 @@ pub struct Target {
     pub addresses: Vec<String>,
     /// Whether nodes are reached at their own addresses, although the profile names others.
     pub own_addresses: bool,
-    /// How long the cluster may be silent; `None` means [`DEFAULT_PATIENCE`].
+    /// How long the cluster may be silent; `None` means 30 s.
     pub patience: Option<Duration>,
     /// Most bytes per second of an upload; `None` means no limit.
     pub upload_rate: Option<NonZeroU64>,
@@ -77,7 +77,8 @@ pub struct Target {
 }
 
 /// The nodes of a cluster, reached over QUIC with the profile's certificate. It opens connections
-/// when needed and keeps them.
+/// when needed and keeps them. Each call that asks the cluster fails with [`Error::Unreachable`] if no node answers
+/// within [`Target::patience`].
 pub struct Cluster {
     name: String,
     caller: Caller,
@@ -113,7 +114,7 @@ type Overview = (ClusterView, Versions, Option<CatalogStatus>, PgAddrs, Option<T
 impl Cluster {
     /// This client's identity, from its certificate.
     #[must_use]
-    pub fn caller(&self) -> &Caller {
+    pub(crate) fn caller(&self) -> &Caller {
         &self.caller
     }
 
@@ -166,13 +167,13 @@ impl Cluster {
 
     /// The cluster's name.
     #[must_use]
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
     /// How long the cluster may be silent before it counts as unreachable.
     #[must_use]
-    pub fn patience(&self) -> Duration {
+    pub(crate) fn patience(&self) -> Duration {
         self.patience
     }
 
@@ -187,7 +188,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Like [`Cluster::request`].
-    pub async fn view(&self) -> Result<ClusterView, Error> {
+    pub(crate) async fn view(&self) -> Result<ClusterView, Error> {
         Ok(self.overview().await?.0)
     }
 
@@ -246,13 +247,13 @@ impl Cluster {
 
     /// The members that take work, in the last [`Cluster::view`].
     #[must_use]
-    pub fn live_members(&self) -> Vec<(NodeId, SocketAddr)> {
+    pub(crate) fn live_members(&self) -> Vec<(NodeId, SocketAddr)> {
         self.members(MemberState::Alive)
     }
 
     /// The members in a state, in the last [`Cluster::view`].
     #[must_use]
-    pub fn members(&self, state: MemberState) -> Vec<(NodeId, SocketAddr)> {
+    pub(crate) fn members(&self, state: MemberState) -> Vec<(NodeId, SocketAddr)> {
         let known = lock(&self.known);
         let members = known.view.iter().flat_map(|view| &view.members);
         members
@@ -308,7 +309,10 @@ impl Cluster {
     /// # Errors
     /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
     /// the cluster's patience.
-    pub async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
+    pub(crate) async fn request(
+        &self,
+        request: &ClientRequest,
+    ) -> Result<(ClientResponse, Bytes), Error> {
         self.witnessed.get_or_init(|| self.ask_witnesses()).await;
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);

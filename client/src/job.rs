@@ -19,6 +19,7 @@ use cortado_sdk::terms::slots_for;
 use cortado_sdk::upload::{Polling, Uploader};
 use cortado_stream::StreamPlan;
 
+use crate::result::{self, FolderSink};
 use crate::upload::LocalFiles;
 use crate::{Cluster, Error, Observer, dataset};
 
@@ -86,10 +87,18 @@ pub(crate) fn plan_text(name: &str, built_in: (&str, &str)) -> Result<String, Er
     })
 }
 
+/// The files of each of the plan's tables below `root`.
+///
+/// # Errors
+/// [`Error::BadInput`] or [`Error::Io`] if a table has no file, a file can't be read, or a header lacks a column.
+pub fn scan(root: &Path, plan: &Plan) -> Result<Vec<TableFiles>, Error> {
+    Ok(dataset::scan(root, plan)?)
+}
+
 /// Submits a job. Submitting it again is harmless.
 ///
 /// # Errors
-/// [`Error::BadInput`] if another job has this id; otherwise like [`Cluster::request`].
+/// [`Error::BadInput`] if another job has this id.
 pub async fn submit(
     cluster: &Cluster,
     job: JobId,
@@ -117,16 +126,13 @@ pub async fn submit(
 ///
 /// # Errors
 /// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
-pub async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
+pub(crate) async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
     let first = status_after(cluster, ClientRequest::Cancel(job)).await?;
     await_cancelled(first, cluster.patience(), || status(cluster, job, Duration::ZERO)).await
 }
 
 /// All jobs, in the order of their ids: each as a [`JobStatus`], or faster as a
 /// [`ListedJob`](cortado_protocol::job::ListedJob).
-///
-/// # Errors
-/// Like [`Cluster::request`].
 pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
     Ok(requests::jobs(cluster).await?.jobs)
 }
@@ -135,7 +141,11 @@ pub async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
 ///
 /// # Errors
 /// [`Error::BadInput`] with the name of the file that differs; otherwise like [`spec`].
-pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec, Plan), Error> {
+pub(crate) async fn open(
+    cluster: &Cluster,
+    job: JobId,
+    root: &Path,
+) -> Result<(JobSpec, Plan), Error> {
     let spec = spec(cluster, job).await?;
     let source = PlanSource::of_job(&spec)?;
     let plan = source.plan.under(requests::rules_to_follow(cluster, job).await?);
@@ -146,7 +156,7 @@ pub async fn open(cluster: &Cluster, job: JobId, root: &Path) -> Result<(JobSpec
 /// Uploads the batches of a job that the cluster does not have.
 ///
 /// # Errors
-/// Like [`upload`](crate::upload()).
+/// [`Error::BadInput`] if a file has changed, [`Error::Ended`] if the job has ended meanwhile.
 pub async fn send_missing(
     cluster: &Arc<Cluster>,
     spec: &Arc<JobSpec>,
@@ -161,7 +171,7 @@ pub async fn send_missing(
 ///
 /// # Errors
 /// [`Error::Ended`] if the job failed or was cancelled, [`Error::NotFound`] if no node knows it for
-/// the cluster's patience; otherwise like [`upload`](crate::upload()) and [`Cluster::request`].
+/// the cluster's patience; otherwise like [`send_missing`].
 pub async fn wait(
     cluster: &Arc<Cluster>,
     spec: &Arc<JobSpec>,
@@ -170,6 +180,22 @@ pub async fn wait(
 ) -> Result<JobStatus, Error> {
     let uploader = Uploader::new(cluster.clone(), spec.job, observer);
     uploader.wait(spec, &LocalFiles::new(cluster, root), POLLING).await
+}
+
+/// Writes the reports of a job that is done into a folder, as CSV, and its receipt.
+///
+/// # Errors
+/// [`Error::Ended`] if the job failed or was cancelled, [`Error::Incomplete`] if it still runs or the files are not
+/// those of its manifest, [`Error::Io`] if one can't be written.
+pub async fn download(
+    cluster: &Arc<Cluster>,
+    status: &JobStatus,
+    folder: &Path,
+) -> Result<(), Error> {
+    let finished = result::finished(status)?;
+    let mut sink = FolderSink::new(folder)?;
+    result::fetch(cluster, status.job, &finished, &mut sink).await?;
+    sink.commit().map(drop)
 }
 
 #[cfg(test)]

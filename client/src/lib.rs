@@ -1,21 +1,20 @@
-//! The Cortado client as a library: upload, results, local cluster, generators.
+//! The client of Cortado: its command line, and the code behind the public library.
 //!
-//! [`Cluster`] sends requests to a cluster's nodes, [`sql`] runs statements, [`generate`] makes datasets, and `local`
-//! (only on Linux) runs a cluster of processes on this machine. [`cli`] is the command `cortado`, a thin layer on top.
-//! Tests and tools use the library, too.
+//! [`cli`] is the command `cortado`. The crate `cortado` exports the few items that programs may rely on. What else is
+//! public here serves the tests: `local` (only on Linux) runs a cluster of processes, and [`generate`] makes events.
 
-pub mod access;
+mod access;
 mod authorities;
-pub mod chaos;
+mod chaos;
 pub mod cli;
 mod cluster;
 mod copies;
 mod durability;
-pub mod events;
+mod events;
 mod files;
 pub mod generate;
-pub mod history;
-pub mod init;
+mod history;
+mod init;
 pub mod job;
 mod letters;
 #[cfg(target_os = "linux")]
@@ -24,21 +23,18 @@ mod page;
 mod parts;
 pub mod publish;
 mod replay;
-pub mod result;
+mod result;
 pub mod sql;
 pub mod stream;
 mod timing;
 mod upload;
-pub mod verify;
+mod verify;
 mod views;
 
+use cortado_dataset as dataset;
 use cortado_features as _;
-
-pub use cortado_dataset as dataset;
-
-pub use cluster::{Cluster, DEFAULT_PATIENCE, Target};
 pub use cortado_sdk::{Error, Observer, Progress};
-pub use dataset::TableWork;
-pub use durability::Durability;
-pub use timing::Timing;
+
+pub use cluster::{Cluster, Target};
+use timing::Timing;
 pub use upload::upload;

@@ -16,13 +16,13 @@ mod ports;
 mod restart;
 mod up;
 
-pub use crate::durability::Durability;
+pub(crate) use crate::durability::Durability;
 pub use cortado_local::ProcessId;
-pub use down::{Ended, down, stop};
+pub(crate) use down::{Ended, down, stop};
 pub use folder::Folder;
 pub(crate) use grow::CLIENT_NAME;
 pub use nodes::NodeFolder;
 pub(crate) use page::page_token;
 pub use ports::PortClaim;
-pub use restart::restart;
-pub use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};
+pub(crate) use restart::restart;
+pub(crate) use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};

@@ -1,14 +1,4 @@
 //! Runs SQL, on a cluster or in this process.
-//!
-//! ```
-//! use cortado::sql::{Answer, Options, Session};
-//!
-//! # tokio::runtime::Runtime::new().unwrap().block_on(async {
-//! let mut session = Session::in_process(Options::default());
-//! let Answer::Rows(rows) = session.run("SELECT 1 + 1 AS two").await.unwrap() else { panic!() };
-//! assert_eq!(rows.csv().unwrap(), "two\n2\n");
-//! # });
-//! ```
 
 mod objects;
 mod port;
@@ -87,8 +77,8 @@ impl Session {
     /// [`Session::cancel`].
     ///
     /// # Errors
-    /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails; otherwise
-    /// like [`Cluster::request`]. The statements before the failed one have run.
+    /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails.
+    /// The statements before the failed one have run.
     pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
         self.warnings.all().clear();
         let (script, mut answer) = (
@@ -113,7 +103,7 @@ impl Session {
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.
     ///
     /// # Errors
-    /// Like [`Cluster::request`].
+    /// [`Error::Unreachable`] if no node answers.
     pub async fn cancel(&mut self) -> Result<Option<JobStatus>, Error> {
         self.session.cancel().await
     }

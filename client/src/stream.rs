@@ -29,13 +29,13 @@ use crate::{Cluster, Error, job};
 const SCHEMA_BYTES: u64 = 1 << 20;
 
 /// A stream's plan and its schemas.
-pub struct StreamSource {
+pub(crate) struct StreamSource {
     /// The parsed plan.
-    pub plan: StreamPlan,
+    pub(crate) plan: StreamPlan,
     /// Its text.
-    pub text: String,
+    pub(crate) text: String,
     /// Its schemas.
-    pub schemas: Vec<SchemaFile>,
+    pub(crate) schemas: Vec<SchemaFile>,
 }
 
 impl StreamSource {
@@ -44,7 +44,7 @@ impl StreamSource {
     ///
     /// # Errors
     /// [`Error::BadInput`] with file and line if the plan or a schema has a mistake.
-    pub fn load(name: &str, schemas: Option<&Path>) -> Result<Self, Error> {
+    pub(crate) fn load(name: &str, schemas: Option<&Path>) -> Result<Self, Error> {
         let text = job::plan_text(name, ("events", EVENTS))?;
         if Plan::parse(&text).is_ok() {
             let message = format!("{name} is no plan of a stream: cortado run {name} --data DIR");
@@ -67,7 +67,7 @@ impl StreamSource {
     ///
     /// # Errors
     /// [`Error::BadInput`] if it is another plan, or windows can't have this length.
-    pub fn with_windows(self, name: &str, every: &str) -> Result<Self, Error> {
+    pub(crate) fn with_windows(self, name: &str, every: &str) -> Result<Self, Error> {
         if self.text != EVENTS {
             let message = format!("the length of the windows is in {name}: change it there");
             return Err(Error::bad_input(message));
@@ -84,7 +84,7 @@ impl StreamSource {
 ///
 /// # Errors
 /// [`Error::BadInput`] if there is no such list.
-pub fn allow_regions(schemas: &mut [SchemaFile], regions: &[String]) -> Result<bool, Error> {
+pub(crate) fn allow_regions(schemas: &mut [SchemaFile], regions: &[String]) -> Result<bool, Error> {
     if regions.is_empty() {
         return Ok(false);
     }
@@ -112,7 +112,7 @@ fn no_regions() -> Error {
 
 /// The schemas of the plan `events`.
 #[must_use]
-pub fn built_in() -> Vec<SchemaFile> {
+pub(crate) fn built_in() -> Vec<SchemaFile> {
     let file = |(name, text): (&str, &str)| SchemaFile { name: name.into(), text: text.into() };
     EVENTS_SCHEMAS.map(file).to_vec()
 }
@@ -121,7 +121,7 @@ pub fn built_in() -> Vec<SchemaFile> {
 ///
 /// # Errors
 /// [`Error::BadInput`] if there are none, or one is too large; [`Error::Io`] if one can't be read.
-pub fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
+pub(crate) fn read_schemas(folder: &Path) -> Result<Vec<SchemaFile>, Error> {
     let failed = |source| Error::io("read", folder, source);
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder).map_err(failed)? {
@@ -171,7 +171,7 @@ async fn only_name(cluster: &Cluster) -> Result<Option<String>, Error> {
 /// The stream of a name: the one that runs, otherwise the newest.
 ///
 /// # Errors
-/// [`Error::NotFound`] if there is none; otherwise like [`Cluster::request`].
+/// [`Error::NotFound`] if there is none.
 pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     if let Some(found) = streams::find(cluster, name).await? {
         return Ok(found.job);
@@ -233,7 +233,7 @@ fn names_of(streams: &[ListedJob]) -> Option<String> {
 /// # Errors
 /// [`Error::BadInput`] if one of this name runs with another plan, or was stopped and waits for publishers;
 /// otherwise like [`Cluster::request`].
-pub async fn start(
+pub(crate) async fn start(
     cluster: &Cluster,
     name: &str,
     source: &StreamSource,
@@ -254,7 +254,7 @@ pub async fn start(
 ///
 /// # Errors
 /// Like [`put_schemas`].
-pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
+pub(crate) async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
     let (set, files) = schemas(cluster, job).await?;
     let (_, newest) = cluster.terms().await?;
     let present = requests::rules(cluster, job).await?;
@@ -269,7 +269,7 @@ pub async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32
 ///
 /// # Errors
 /// [`Error::BadInput`] if it was opened with other options; otherwise like [`Cluster::request`].
-pub async fn open(cluster: &Cluster, job: JobId, publisher: Publisher) -> Result<(), Error> {
+pub(crate) async fn open(cluster: &Cluster, job: JobId, publisher: Publisher) -> Result<(), Error> {
     record(cluster, job, StreamRequest::Open(publisher)).await
 }
 
@@ -277,7 +277,7 @@ pub async fn open(cluster: &Cluster, job: JobId, publisher: Publisher) -> Result
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn stop(cluster: &Cluster, job: JobId) -> Result<(), Error> {
+pub(crate) async fn stop(cluster: &Cluster, job: JobId) -> Result<(), Error> {
     record(cluster, job, StreamRequest::Stop).await
 }
 
@@ -285,7 +285,7 @@ pub async fn stop(cluster: &Cluster, job: JobId) -> Result<(), Error> {
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn resume(cluster: &Cluster, job: JobId) -> Result<(), Error> {
+pub(crate) async fn resume(cluster: &Cluster, job: JobId) -> Result<(), Error> {
     record(cluster, job, StreamRequest::Resume).await
 }
 
@@ -299,7 +299,7 @@ pub use cortado_sdk::outputs::Rows;
 /// The rows of an output after a cursor; there may be more than are returned.
 ///
 /// # Errors
-/// [`Error::NotFound`] if there is no such output; otherwise like [`Cluster::request`].
+/// [`Error::NotFound`] if there is no such output.
 pub async fn rows(
     cluster: &Cluster,
     job: JobId,
@@ -326,7 +326,7 @@ pub(crate) async fn end_of_rows(cluster: &Cluster, job: JobId) -> Result<Cursor,
 ///
 /// # Errors
 /// [`Error::NotFound`] if there is none at this place; otherwise like [`Cluster::request`].
-pub async fn dead(
+pub(crate) async fn dead(
     cluster: &Cluster,
     job: JobId,
     place: Place,
@@ -356,7 +356,7 @@ pub async fn dead(
 /// # Errors
 /// [`Error::NotFound`] if there is no such row, or its output has no webhook; otherwise like
 /// [`Cluster::request`].
-pub async fn deliver(cluster: &Cluster, job: JobId, place: Place) -> Result<(), Error> {
+pub(crate) async fn deliver(cluster: &Cluster, job: JobId, place: Place) -> Result<(), Error> {
     match cluster.request(&ClientRequest::Stream(job, StreamRequest::Deliver(place))).await? {
         (ClientResponse::Stream(StreamResponse::Sending), _) => Ok(()),
         (other, _) => Err(unexpected(&other)),
@@ -364,27 +364,27 @@ pub async fn deliver(cluster: &Cluster, job: JobId, place: Place) -> Result<(), 
 }
 
 /// Valid events of batches of a publisher.
-pub struct Events {
+pub(crate) struct Events {
     /// The events, in no particular order.
-    pub events: Vec<StoredEvent>,
+    pub(crate) events: Vec<StoredEvent>,
     /// The batch after those that were read. It is the requested one if the events do not fit an answer,
     /// or there are none.
-    pub next: u64,
+    pub(crate) next: u64,
     /// Batches that are durable without a gap.
-    pub prefix: u64,
+    pub(crate) prefix: u64,
     /// Events of these batches that are on no disk any more; the batches were never acknowledged.
-    pub lost: u64,
+    pub(crate) lost: u64,
     /// Requested batches that are retired, counted from the first one.
-    pub gone: u64,
+    pub(crate) gone: u64,
     /// Size of the answer.
-    pub bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 /// The valid events of some batches: the edge, the first batch, and the number of batches.
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn events(
+pub(crate) async fn events(
     cluster: &Cluster,
     job: JobId,
     (edge, from, batches): (Edge, u64, u16),
@@ -445,7 +445,11 @@ async fn compacted_events(
 ///
 /// # Errors
 /// [`Error::NotFound`] if there is no such batch; otherwise like [`Cluster::request`].
-pub async fn cut(cluster: &Cluster, job: JobId, (edge, batch): (Edge, u64)) -> Result<Cut, Error> {
+pub(crate) async fn cut(
+    cluster: &Cluster,
+    job: JobId,
+    (edge, batch): (Edge, u64),
+) -> Result<Cut, Error> {
     let request = StreamRequest::Cut { edge, batch };
     match cluster.request(&ClientRequest::Stream(job, request)).await? {
         (ClientResponse::Stream(StreamResponse::Cut { generation, over, edges }), _) => {
@@ -458,4 +462,4 @@ pub async fn cut(cluster: &Cluster, job: JobId, (edge, batch): (Edge, u64)) -> R
 /// Requests under way at the same time.
 pub(crate) const AT_ONCE: usize = 8;
 /// Pause between two requests for rows.
-pub const POLL_EVERY: Duration = Duration::from_millis(200);
+pub(crate) const POLL_EVERY: Duration = Duration::from_millis(200);

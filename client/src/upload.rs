@@ -24,8 +24,7 @@ const AHEAD: usize = 4;
 /// when every batch is durable and every declaration is accepted.
 ///
 /// # Errors
-/// [`BadInput`](crate::Error::BadInput) if a file changed, [`Ended`](crate::Error::Ended) if the job ended meanwhile,
-/// and [`Unreachable`](crate::Error::Unreachable) if no node answered for the cluster's patience.
+/// Like [`send_missing`](crate::job::send_missing).
 pub async fn upload(
     cluster: &Arc<Cluster>,
     root: &Path,

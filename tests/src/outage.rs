@@ -8,7 +8,7 @@ mod settings;
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use cortado::local::NodeFolder;
+use cortado_client::local::NodeFolder;
 use cortado_membership::ring;
 use cortado_protocol::{JobId, META_SLOT, NodeId};
 use serde_json::Value;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
-use cortado::generate::events::{Bursts, Event, EventOptions};
+use cortado_client::generate::events::{Bursts, Event, EventOptions};
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, case_line, path_text, short_windows, wait_for};
 

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cortado::dataset::TableWork;
 use cortado::job::{PlanSource, new_job_id, submit};
-use cortado::{Cluster as Client, Observer, Progress, Target, dataset, upload};
+use cortado::{Cluster as Client, Observer, Progress, Target, dataset};
+use cortado_client::upload;
+use cortado_dataset::TableWork;
 use cortado_membership::ring;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::{Coverage, JobId, META_SLOT, NodeId, home_slot};
+use cortado_sdk::Requests;
 use serde_json::Value;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text, wait_for};
 
@@ -55,7 +57,7 @@ fn stuck_in_finish(
         let client = Arc::new(Client::from_folder(&cluster.dir()).unwrap());
         let source = PlanSource::load("coffee").unwrap();
         let files = dataset::scan(data.dir(), &source.plan).unwrap();
-        let slots = client.view().await.unwrap().slots;
+        let slots = client.cluster_view().await.unwrap().0.slots;
         let job = job_with_a_batch_at_the_last(&nodes, replicas, slots);
         let spec = Arc::new(submit(&client, job, &source, files).await.unwrap());
         // A table of which only some batches are sent is not declared.
@@ -76,7 +78,7 @@ fn stuck_in_finish(
         let coordinator = status["coordinator"].as_str().unwrap().to_owned();
         stopped.iter().for_each(|node| cluster.pause(node));
         for end in ends {
-            client.request(&end).await.unwrap();
+            client.ask(end).await.unwrap();
         }
         (job_text, coordinator, stopped)
     })
@@ -168,10 +170,10 @@ fn a_client_that_waits_for_its_job_notices_that_the_node_it_asked_is_gone() {
     let client = Client::new(&target).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (answer, _) = runtime.block_on(async {
-        let asked = client.view().await.unwrap().answered_by;
+        let asked = client.cluster_view().await.unwrap().0.answered_by;
         cluster.pause(asked.as_str());
         let job = id.parse().unwrap();
-        client.request(&ClientRequest::Status { job, wait_ms: 10_000 }).await.unwrap()
+        client.ask(ClientRequest::Status { job, wait_ms: 10_000 }).await.unwrap()
     });
     let ClientResponse::Status(status) = answer else { panic!("{answer:?}") };
     assert!(status.state.is_final(), "{status:?}");

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::env;
 use std::time::Instant;
 
-use cortado::local::NodeFolder;
+use cortado_client::local::NodeFolder;
 use cortado_membership::ring;
 use cortado_protocol::{JobId, META_SLOT, NodeId};
 use serde_json::Value;

@@ -10,7 +10,11 @@ use tests::cluster::{Cluster, Coffee, Shape, StarterKiller, job_id, wait_for};
 const BACK: u64 = 20;
 
 /// Waits until these nodes run in other processes than before, and all nodes see each other.
-fn await_back(cluster: &Cluster, names: &[String], before: &[Option<cortado::local::ProcessId>]) {
+fn await_back(
+    cluster: &Cluster,
+    names: &[String],
+    before: &[Option<cortado_client::local::ProcessId>],
+) {
     let since = Instant::now();
     for (name, before) in names.iter().zip(before) {
         wait_for(&format!("{name} to be started again"), BACK, || {

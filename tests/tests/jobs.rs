@@ -1,6 +1,6 @@
 //! Many jobs at once: they are isolated and ordered, and are dropped after their time to live.
 
-use cortado::local::NodeFolder;
+use cortado_client::local::NodeFolder;
 use serde_json::Value;
 use tests::cluster::{Cluster, Coffee, Shape, job_id, path_text, wait_for};
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cortado::local::NodeFolder;
+use cortado_client::local::NodeFolder;
 use rustix::process::Signal;
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
 use std::path::PathBuf;
 
-use cortado::local::NodeFolder;
+use cortado_client::local::NodeFolder;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -15,7 +15,7 @@ const RANGE: Range<u16> = 10_000..32_000;
 const ATTEMPTS: usize = 1_000;
 
 /// A free port. It stays bound for the protocol that the node does not use on it, which keeps other
-/// clusters away, like [`cortado::local::PortClaim`].
+/// clusters away, like [`cortado_client::local::PortClaim`].
 pub(super) enum Claim {
     /// The node uses the port for UDP.
     Udp(#[expect(dead_code, reason = "held for its port")] TcpListener),

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::PathBuf;
 
-use cortado::local::{Folder, NodeFolder, PortClaim, ProcessId};
+use cortado_client::local::{Folder, NodeFolder, PortClaim, ProcessId};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_sdk::Requests;
 use cortado_transport::{Authority, Party};
 use rustix::process::Signal;
 use serde_json::Value;
@@ -84,7 +85,8 @@ impl Cluster {
     /// # Panics
     /// If the request fails.
     pub fn request(&self, request: &ClientRequest) -> ClientResponse {
-        let asked = async { cortado::Cluster::from_folder(&self.dir())?.request(request).await };
+        let asked =
+            async { cortado::Cluster::from_folder(&self.dir())?.ask(request.clone()).await };
         let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
         runtime.block_on(asked).unwrap_or_else(|error| panic!("{request:?}: {error}")).0
     }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use cortado::sql::{Answer, Options, Session};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::ListedJob;
+use cortado_sdk::Requests;
 
 use super::Cluster;
 
@@ -79,13 +80,13 @@ fn clear(cluster: &Cluster) {
                 session.run(&format!("DROP {kind} \"{name}\" {cascade}")).await?;
             }
         }
-        for ListedJob { job, is_stream, .. } in cortado::job::list(&connection).await? {
+        for ListedJob { job, is_stream, .. } in cortado_client::job::list(&connection).await? {
             let requests = match is_stream {
                 true => [ClientRequest::DropStream(job), ClientRequest::DropStream(job)],
                 false => [ClientRequest::Cancel(job), ClientRequest::Delete(job)],
             };
             for request in requests {
-                match connection.request(&request).await {
+                match connection.ask(request).await {
                     // The nodes delete the loads of dropped tables, too.
                     Ok(_) | Err(cortado::Error::NotFound(_)) => {}
                     Err(error) => return Err(error),

@@ -1,6 +1,6 @@
 //! Streams with short windows.
 
-use cortado::generate::events::{Bursts, EventOptions};
+use cortado_client::generate::events::{Bursts, EventOptions};
 use serde_json::Value;
 
 use super::{Cluster, path_text};

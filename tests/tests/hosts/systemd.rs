@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use cortado::local::ProcessId;
+use cortado_client::local::ProcessId;
 use cortado_transport::Authority;
 use rustix::process::Signal;
 use tests::cluster::{Cortado, path_text, program};

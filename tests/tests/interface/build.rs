@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cortado::local::{NodeFolder, PortClaim};
+use cortado_client::local::{NodeFolder, PortClaim};
 use serde_json::Value;
 use tests::cluster::{Cluster, Cortado, path_text, program};
 

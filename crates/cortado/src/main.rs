@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    cortado::cli::main()
+    cortado_client::cli::main()
 }
