@@ -2,8 +2,7 @@
 //! under the publisher's name after an interruption.
 //!
 //! A publisher that starts again makes the same batches again, and sends those that did not arrive.
-//! That works because synthetic events depend only on the time at which the publisher was opened,
-//! which the cluster keeps, and a file is always cut in the same way. Events from a pipe can't be
+//! That works because a file is always cut in the same way. Events from a pipe can't be
 //! made again. So they are sent batch by batch, and a publisher that starts again gets the next
 //! generation of its edge.
 //!
@@ -21,13 +20,14 @@ use tokio::sync::mpsc;
 
 use crate::{Cluster, Error, Observer, history};
 use maker::Maker;
-pub use options::{Input, Options, Source, Synthetic};
+pub use options::{Input, Options, Source};
 use text::Text;
 
 mod maker;
 mod options;
 pub(crate) mod outcome;
 mod pipe;
+pub(crate) mod synthetic;
 mod text;
 mod threads;
 
@@ -39,8 +39,7 @@ const AHEAD: usize = 4;
 /// # Errors
 /// [`Error::BadInput`] if the publisher has sent other events before, or the input can't be read or has no
 /// JSON object;
-/// [`Error::Ended`] if the stream was stopped while the publisher was silent; otherwise like
-/// [`crate::upload`].
+/// [`Error::Ended`] if the stream was stopped while the publisher was silent.
 pub async fn publish(
     cluster: &Arc<Cluster>,
     job: JobId,
@@ -60,8 +59,7 @@ pub async fn publish(
         None => None,
     };
     // Roll-ups can make the deltas of a large batch exceed an entry.
-    let is_bulk = plan.has_columns() && !matches!(options.source, Source::Synthetic(_));
-    let batches = if is_bulk { BatchSize::Bulk } else { BatchSize::Small };
+    let batches = if plan.has_columns() { BatchSize::Bulk } else { BatchSize::Small };
     let mut publisher = Repeatable::open(
         cluster.clone(),
         job,
@@ -73,10 +71,7 @@ pub async fn publish(
     .await?;
     loop {
         let numbering = publisher.numbering().await?;
-        let schemas = match options.source {
-            Source::Synthetic(_) => None,
-            _ => repeatable_schemas(&port, &plan, numbering.publisher()).await?,
-        };
+        let schemas = repeatable_schemas(&port, &plan, numbering.publisher()).await?;
         let (sender, reads) = mpsc::channel(AHEAD);
         let maker = Maker { numbering, schemas, sender };
         let (options, plan, text) = (options.clone(), plan.clone(), text.take());

@@ -16,7 +16,7 @@ use super::publish_input::{Origin, convert};
 use crate::generate::events::{Bursts, EventOptions};
 use crate::job::new_job_id;
 use crate::publish::outcome::{Run, TooLate};
-use crate::publish::{Options, Source, Synthetic, now_ms, publish};
+use crate::publish::{Options, Source, now_ms, publish, synthetic};
 use crate::{Cluster, Error, Observer, Progress, history, stream};
 
 /// The totals of a publisher, for its last line.
@@ -124,9 +124,19 @@ pub(super) async fn run(
     let publisher = arguments.publisher.unwrap_or_else(|| new_name("publisher-"));
     let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
     let bursts = Bursts { probability: burst_probability, size: burst_size };
-    let synthetic = Synthetic { seed, rate, count, duplicates, invalid, bursts, regions };
+    let generated = EventOptions {
+        seed,
+        publisher: publisher.clone(),
+        start_ms: now_ms(),
+        rate,
+        duplicates,
+        invalid,
+        disorder_ms,
+        bursts,
+        regions,
+    };
     if dry_run {
-        return print(&synthetic.events(&publisher, now_ms(), disorder_ms), count, output);
+        return print(&generated, count, output);
     }
     let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
     let file = arguments.file.or(arguments.from);
@@ -134,16 +144,16 @@ pub(super) async fn run(
     let (_, job) = stream::choose(&cluster, stream).await?;
     let (plan, mut converted) = (history::plan(&cluster, job).await?, None);
     let source = match origin {
-        Some(Origin::Json(input)) => Source::Input(input),
+        Some(Origin::Json(input)) => Some(Source::Input(input)),
         Some(Origin::Table(pattern, options)) => {
             let events = converted.insert(
                 convert(&cluster, (job, &plan), &pattern, (options, arguments.max_rejects)).await?,
             );
             if events.is_empty() {
                 output::warn(&format!("'{pattern}' has no rows"));
-                Source::Lines(Default::default())
+                Some(Source::Lines(Default::default()))
             } else {
-                Source::Input(events.input())
+                Some(Source::Input(events.input()))
             }
         }
         None if plan.has_columns() => {
@@ -151,19 +161,25 @@ pub(super) async fn run(
                            file of your events, or - for standard input";
             return Err(Error::bad_input(message));
         }
-        None => Source::Synthetic(synthetic),
+        None => None,
     };
-    let expects_invalid = matches!(source, Source::Synthetic(_)) && invalid > 0.0 && !strict;
-    let options =
-        Options { publisher: publisher.clone(), backfill: arguments.backfill, disorder_ms, source };
+    let expects_invalid = source.is_none() && invalid > 0.0 && !strict;
     if !named {
         output::note(&format!("publisher {publisher}"));
     }
     let (counts, run) = (Counts::default(), Run::begin(&cluster, job, &publisher).await?);
     let failed = |error| Error::io("wait for", "signals".as_ref(), error);
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
+    let backfill = arguments.backfill;
+    let publishing = async {
+        let Some(source) = source else {
+            return synthetic::publish(&cluster, job, (&generated, count), backfill, &counts).await;
+        };
+        let options = Options { publisher: publisher.clone(), backfill, disorder_ms, source };
+        publish(&cluster, job, &options, &counts).await
+    };
     let done = tokio::select! {
-        done = publish(&cluster, job, &options, &counts) => done,
+        done = publishing => done,
         _ = interrupt.recv() => {
             output::note(&format!(
                 "interrupted: publisher {publisher} has not ended. To go on, use the same command with \

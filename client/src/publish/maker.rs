@@ -1,25 +1,20 @@
 //! Makes batches that can be made again, on a thread of its own.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::Rules;
 use cortado_protocol::stream::Publisher;
-use cortado_sdk::publisher::{Events, Framer, Line, Watermark, now_ms};
+use cortado_sdk::publisher::{Events, Framer, Line, Watermark};
 use cortado_sdk::repeatable::Numbering;
 use cortado_sdk::upload::Read;
 use cortado_stream::{SchemaSet, StreamPlan};
 use tokio::sync::mpsc;
 
-use super::options::{Options, Source, Synthetic};
+use super::options::{Options, Source};
 use super::text::Text;
 use crate::Error;
 
-/// Most events of a synthetic batch.
-const BATCH_EVENTS: u64 = 1_000;
-/// Batches in a second, if that makes at least one event each.
-const BATCHES_PER_SECOND: f64 = 5.0;
 /// The lines and the bytes after which a batch of a file ends. Each of 64 slots gets enough events to compress them, and the
 /// longest line still fits.
 const BULK_BATCH: (usize, usize) = (4_000, 896 << 10);
@@ -35,7 +30,7 @@ pub(super) struct Maker {
 }
 
 /// Why the maker stops before the end.
-enum Stop {
+pub(super) enum Stop {
     /// The receiver needs no more batches.
     Unwanted,
     /// The next generation goes on.
@@ -86,7 +81,6 @@ impl Maker {
         let rules = self.schemas.as_ref().map_or(Rules::V1, |schemas| schemas.rules());
         let mut checked = Ok(());
         let done = match &options.source {
-            Source::Synthetic(synthetic) => self.synthetic(synthetic, options.disorder_ms),
             Source::Lines(lines) => {
                 let lines = lines.split_inclusive(|byte| *byte == b'\n');
                 let lines = lines.map(|line| line.strip_suffix(b"\n").unwrap_or(line));
@@ -102,41 +96,16 @@ impl Maker {
                 })
             }
         };
+        self.end(done);
+        checked
+    }
+
+    /// Tells the receiver of a failure.
+    pub(super) fn end(self, done: Result<(), Stop>) {
         if let Err(Stop::Failed(error)) = done {
             // Fails only if the receiver is gone.
             let _ = self.sender.blocking_send(Read::Failed(error));
         }
-        checked
-    }
-
-    fn synthetic(&mut self, synthetic: &Synthetic, disorder_ms: i64) -> Result<(), Stop> {
-        let Synthetic { rate, count, .. } = *synthetic;
-        let Publisher { name, opened_ms, .. } = self.numbering.publisher();
-        let options = synthetic.events(name, *opened_ms, disorder_ms);
-        let per_batch = ((rate / BATCHES_PER_SECOND) as u64).clamp(1, BATCH_EVENTS);
-        let end = count.unwrap_or(u64::MAX);
-        let (mut next, mut room) = (0, 0);
-        while next < end {
-            let from = next;
-            next = end.min(next.saturating_add(per_batch));
-            let due_ms = options.due_ms(next);
-            if self.numbering.counts_already() || self.numbering.skip_if_settled() {
-                self.hand_over(Read::Known { bytes: 0 })?;
-                continue;
-            }
-            if let Ok(wait) = u64::try_from(due_ms - now_ms()) {
-                std::thread::sleep(Duration::from_millis(wait));
-            }
-            let mut payload = String::with_capacity(room);
-            for n in from..next {
-                payload.push_str(&options.event(n).line);
-                payload.push('\n');
-            }
-            room = payload.len() + payload.len() / 16;
-            let low = options.low_watermark_ms(next);
-            self.send(payload.into(), low, due_ms)?;
-        }
-        self.last(options.due_ms(end))
     }
 
     fn lines<'l>(
@@ -184,17 +153,22 @@ impl Maker {
         self.last(self.numbering.publisher().opened_ms)
     }
 
-    fn last(&mut self, sent_at_ms: i64) -> Result<(), Stop> {
+    pub(super) fn last(&mut self, sent_at_ms: i64) -> Result<(), Stop> {
         let read = self.numbering.last(sent_at_ms);
         self.hand_over(read.map_err(Stop::Failed)?)
     }
 
-    fn send(&mut self, payload: Bytes, low_ms: i64, sent_at_ms: i64) -> Result<(), Stop> {
+    pub(super) fn send(
+        &mut self,
+        payload: Bytes,
+        low_ms: i64,
+        sent_at_ms: i64,
+    ) -> Result<(), Stop> {
         let read = self.numbering.batch(payload, low_ms, sent_at_ms);
         self.hand_over(read.map_err(Stop::Failed)?.ok_or(Stop::Left)?)
     }
 
-    fn hand_over(&self, read: Read) -> Result<(), Stop> {
+    pub(super) fn hand_over(&self, read: Read) -> Result<(), Stop> {
         self.sender.blocking_send(read).map_err(|_| Stop::Unwanted)
     }
 }

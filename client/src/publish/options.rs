@@ -6,13 +6,10 @@ use bytes::Bytes;
 use cortado_engine::Compression;
 
 use crate::dataset::Charset;
-use crate::generate::events::{Bursts, EventOptions};
 
 /// The source of events.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// Synthetic events.
-    Synthetic(Synthetic),
     /// The events of a file, in UTF-8 or with a byte-order mark. It may be compressed.
     File(PathBuf),
     /// The same from standard input.
@@ -30,7 +27,7 @@ impl Source {
             Self::File(path) => Some(Input { path: Some(path.clone()), ..Input::default() }),
             Self::Stdin => Some(Input::default()),
             Self::Input(input) => Some(input.clone()),
-            Self::Synthetic(_) | Self::Lines(_) => None,
+            Self::Lines(_) => None,
         }
     }
 }
@@ -45,42 +42,6 @@ pub struct Input {
     pub compression: Option<Compression>,
     /// Its encoding, unless it has a byte-order mark.
     pub charset: Charset,
-}
-
-/// Synthetic events.
-#[derive(Clone, Debug)]
-pub struct Synthetic {
-    /// Seed of the random numbers.
-    pub seed: u64,
-    /// Events in a second.
-    pub rate: f64,
-    /// How many events; `None` means until the publisher is stopped.
-    pub count: Option<u64>,
-    /// Chance that an event is a copy of an earlier one.
-    pub duplicates: f64,
-    /// Chance that an event is not valid.
-    pub invalid: f64,
-    /// Bursts.
-    pub bursts: Bursts,
-    /// Their regions; those of the built-in schemas if there are none.
-    pub regions: Vec<String>,
-}
-
-impl Synthetic {
-    /// The events of a publisher that was opened at a time.
-    pub(crate) fn events(&self, name: &str, opened_ms: i64, disorder_ms: i64) -> EventOptions {
-        EventOptions {
-            seed: self.seed,
-            publisher: name.to_owned(),
-            start_ms: opened_ms,
-            rate: self.rate,
-            duplicates: self.duplicates,
-            invalid: self.invalid,
-            disorder_ms,
-            bursts: self.bursts,
-            regions: self.regions.clone(),
-        }
-    }
 }
 
 /// The options of a publisher.
