@@ -2,7 +2,7 @@
 //!
 //! Each *probe* describes one part of the interface as lines of text. `tests/releases/RELEASE/interface/`
 //! has what the probes found in that release, and the tests compare it with what they find today.
-//! [`record_a_release`] makes the record.
+//! [`record_a_release`] makes the record. The compiler checks the [`library`].
 
 mod build;
 mod commands;
@@ -71,53 +71,6 @@ fn the_postgres_port_gives_its_released_answers() {
 }
 
 #[test]
-fn public_items_of_the_library_are_kept() {
-    assert_kept("library", &library::probe(&Build::today().sources));
-}
-
-/// The probe and the comparison together, on sources that are changed on purpose.
-#[test]
-fn planted_changes_of_a_library_are_found_and_harmless_ones_pass() {
-    let folder = tempfile::tempdir().unwrap();
-    let probe = |client: &str, protocol: &str| {
-        let manifest = "cortado = { path = \"client\" }\nwire = { path = \"wire\" }\n";
-        fs::write(folder.path().join("Cargo.toml"), manifest).unwrap();
-        for (name, text) in [("client", client), ("wire", protocol)] {
-            fs::create_dir_all(folder.path().join(name).join("src")).unwrap();
-            fs::write(folder.path().join(name).join("src/lib.rs"), text).unwrap();
-        }
-        library::probe(folder.path())
-    };
-    let client = "pub use wire::Status; pub struct Options { pub nodes: u16 } \
-                  pub fn up(options: &Options) -> Status {}";
-    let wire = "pub struct Status { pub home: String } pub struct Internal;";
-    let release = Release(folder.path().join("r"));
-    release.write("library", &probe(client, wire));
-    let breaks = |client: &str, wire: &str| release.breaks("library", &probe(client, wire));
-
-    let moved = format!(
-        "mod inner {{ {client} }} pub use inner::{{Options, Status, up}}; pub fn down() {{}}"
-    );
-    assert_eq!(
-        breaks(&moved, "pub struct Status { pub home: String, pub owner: String }"),
-        [""; 0]
-    );
-    assert_eq!(
-        breaks(client, &wire.replace("home", "coordinator")),
-        ["r, library: gone or changed: cortado::Status.home: String"]
-    );
-    assert_eq!(
-        breaks(&client.replace("u16", "u8, pub more: bool"), wire),
-        [
-            "r, library: gone or changed: cortado::Options.nodes: u16",
-            "r, library: newly required: cortado::Options: literal requires more",
-        ]
-    );
-    let private = breaks(&client.replace("pub fn", "fn"), wire).join("\n");
-    assert!(private.contains("gone or changed: cortado::up: fn(&cortado::Options)"), "{private}");
-}
-
-#[test]
 fn the_released_program_runs() {
     let (build, data) = (Build::today(), releases_folder().join("inputs/coffee"));
     let probed = build.up(1);
@@ -160,7 +113,6 @@ fn record_a_release() {
     release.write("postgres", &postgres::probe(&build, &release.0.join("postgres")));
     release.write("commands", &commands::probe(&build));
     release.write("settings", &settings::probe(&build));
-    release.write("library", &library::promised(library::probe(&build.sources)));
     release.write("plans", &plans::probe(&build, &plans));
     release.write("outputs", &outputs::probe(&build));
     release.write("http", &http::probe(&build));

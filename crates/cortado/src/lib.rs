@@ -59,7 +59,8 @@
 //! ```
 //!
 //! # Follow
-//! A stream publishes the changed rows of its outputs. A cursor is valid at every node.
+//! A stream publishes the changed rows of its outputs. A cursor is valid at every node. When the stream gets another
+//! coordinator, a row may come twice.
 //!
 //! ```no_run
 //! use cortado::stream::{self, Cursor};
