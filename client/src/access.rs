@@ -26,7 +26,12 @@ const TOKEN: &str = "cortado_";
 /// # Errors
 /// [`Error::BadInput`] if there is no authority, the name can't be one, the role is that of a
 /// publisher, or `out` has a profile.
-pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<PathBuf, Error> {
+pub(crate) fn make_client(
+    dir: &Path,
+    name: &str,
+    role: Role,
+    out: &Path,
+) -> Result<PathBuf, Error> {
     if role == Role::Publisher {
         return Err(Error::bad_input(format!(
             "only a token can have the role publisher: cortado init token {name} --role publisher --stream NAME"
@@ -51,22 +56,11 @@ pub fn make_client(dir: &Path, name: &str, role: Role, out: &Path) -> Result<Pat
 }
 
 /// A new token. Its text is not stored anywhere, so it can be shown only now.
-pub struct NewToken {
+pub(crate) struct NewToken {
     /// Its id.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The text for the header: `Authorization: Bearer TEXT`.
-    pub text: String,
-    /// Whether it can log in to the PostgreSQL port by SCRAM.
-    pub has_scram: bool,
-}
-
-/// Makes a token and sends its hashes to the cluster.
-///
-/// # Errors
-/// [`Error::BadInput`] if the name can't be one, or the role is that of a publisher; otherwise like
-/// [`Cluster::request`].
-pub async fn make_token(cluster: &Cluster, name: &str, role: Role) -> Result<NewToken, Error> {
-    add_token(cluster, (name, role), &[], None).await
+    pub(crate) text: String,
 }
 
 /// Makes a token that may expire, at a time in milliseconds since the Unix epoch. Only a publisher has streams.
@@ -103,7 +97,7 @@ pub(crate) async fn add_token(
         [detail].iter().chain(streams).cloned().collect::<Vec<_>>().join(", "),
     )
     .await;
-    Ok(NewToken { has_scram: keys.is_some(), ..made })
+    Ok(made)
 }
 
 /// The keys by RFC 5802, section 3.
@@ -123,19 +117,6 @@ fn scram_keys(name: &str, password: &str) -> ScramKeys {
     keys
 }
 
-/// Makes a token that can post events to the streams with these names, and can do nothing else.
-///
-/// # Errors
-/// [`Error::BadInput`] if the name can't be one, or there are no streams or too many; otherwise like
-/// [`Cluster::request`].
-pub async fn make_publisher_token(
-    cluster: &Cluster,
-    name: &str,
-    streams: &[String],
-) -> Result<NewToken, Error> {
-    add_token(cluster, (name, Role::Publisher), streams, None).await
-}
-
 /// A random token: as nodes keep it, and as its holder gets it.
 fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     checked_name(name).map_err(internal)?;
@@ -151,30 +132,11 @@ fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
     let made = cortado_sdk::terms::now();
     let made_ms = u64::try_from(made.as_millis()).unwrap_or_default();
     let token = Token { id, hash, name: name.to_owned(), role, made_ms };
-    Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}"), has_scram: false }))
+    Ok((token, NewToken { id, text: format!("{TOKEN}{id:016x}_{secret}") }))
 }
 
-/// The valid tokens, without their hashes.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub async fn tokens(cluster: &Cluster) -> Result<Vec<Token>, Error> {
-    Ok(tokens_with_streams(cluster).await?.0)
-}
-
-/// The same, with the streams of those that have the role publisher.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub async fn tokens_with_streams(cluster: &Cluster) -> Result<(Vec<Token>, Scopes), Error> {
-    let (tokens, (scopes, _)) = tokens_with_expiries(cluster).await?;
-    Ok((tokens, scopes))
-}
-
-/// The same, with the times at which tokens expire.
-pub(crate) async fn tokens_with_expiries(
-    cluster: &Cluster,
-) -> Result<(Vec<Token>, (Scopes, Expiries)), Error> {
+/// The valid tokens without their hashes, the streams of publishers, and the times at which tokens expire.
+pub(crate) async fn tokens(cluster: &Cluster) -> Result<(Vec<Token>, (Scopes, Expiries)), Error> {
     match cluster.request(&ClientRequest::Access(AccessRequest::List)).await? {
         (ClientResponse::Access(tokens), tail) => {
             Ok((tokens, frame::from_postcard(&tail).map_err(internal)?))
@@ -185,7 +147,7 @@ pub(crate) async fn tokens_with_expiries(
 
 /// What can be revoked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Revoked {
+pub(crate) enum Revoked {
     /// The certificate in this file.
     Certificate(PathBuf),
     /// The token of this id.
@@ -197,7 +159,7 @@ pub enum Revoked {
 /// # Errors
 /// [`Error::BadInput`] if `what` is neither; [`Error::NotFound`] if there is no such token; otherwise like
 /// [`Cluster::request`].
-pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
+pub(crate) async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
     let path = Path::new(what);
     if path.exists() {
         let file = if path.is_dir() {
@@ -221,7 +183,7 @@ pub async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Error> {
     })?;
     // The name is only for the record, so the revocation does not depend on the list.
     let name = match tokens(cluster).await {
-        Ok(all) => all.into_iter().find(|token| token.id == id).map(|token| token.name),
+        Ok((all, _)) => all.into_iter().find(|token| token.id == id).map(|token| token.name),
         Err(_) => Some(format!("{id:016x}")),
     };
     accepted(cluster, AccessRequest::RevokeToken(id)).await?;

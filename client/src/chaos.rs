@@ -7,6 +7,6 @@ mod fault;
 mod machines;
 mod schedule;
 
-pub use cluster::Chaos;
-pub use fault::{Fault, Kind, Way};
-pub use schedule::{Act, Weather};
+pub(crate) use cluster::Chaos;
+pub(crate) use fault::{Fault, Kind, Way};
+pub(crate) use schedule::{Act, Weather};

@@ -245,12 +245,6 @@ impl Cluster {
         )
     }
 
-    /// The members that take work, in the last [`Cluster::view`].
-    #[must_use]
-    pub(crate) fn live_members(&self) -> Vec<(NodeId, SocketAddr)> {
-        self.members(MemberState::Alive)
-    }
-
     /// The members in a state, in the last [`Cluster::view`].
     #[must_use]
     pub(crate) fn members(&self, state: MemberState) -> Vec<(NodeId, SocketAddr)> {

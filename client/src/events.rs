@@ -17,17 +17,17 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An event, and the node that reported it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub(crate) struct Seen {
     /// The node that saw it.
-    pub by: NodeId,
+    pub(crate) by: NodeId,
     /// The boot of that node: each boot numbers its events from the start.
-    pub boot: u64,
+    pub(crate) boot: u64,
     /// The event.
-    pub event: Event,
+    pub(crate) event: Event,
 }
 
 /// Collects events, each once.
-pub struct Events {
+pub(crate) struct Events {
     cluster: Arc<Cluster>,
     /// For each node, boot and number of its last event.
     seen: BTreeMap<NodeId, (u64, u64)>,
@@ -36,7 +36,7 @@ pub struct Events {
 impl Events {
     /// Starts with the oldest events that nodes keep.
     #[must_use]
-    pub fn new(cluster: Arc<Cluster>) -> Self {
+    pub(crate) fn new(cluster: Arc<Cluster>) -> Self {
         Self { cluster, seen: BTreeMap::new() }
     }
 
@@ -45,7 +45,7 @@ impl Events {
     ///
     /// # Errors
     /// [`Error::Unreachable`] if no node answers with the members.
-    pub async fn next(&mut self, wait: Duration) -> Result<Vec<Seen>, Error> {
+    pub(crate) async fn next(&mut self, wait: Duration) -> Result<Vec<Seen>, Error> {
         self.cluster.view().await?;
         let mut asking = JoinSet::new();
         for state in [MemberState::Alive, MemberState::Draining] {

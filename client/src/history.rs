@@ -34,7 +34,7 @@ pub(crate) const TRIES: usize = 5;
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
+pub(crate) async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
     let (spec, rules) = requests::spec_and_rules(cluster, job).await?;
     StreamPlan::parse_under(&spec.plan_toml, rules)
         .map_err(|error| Error::bad_input(error.to_string()))
@@ -46,7 +46,7 @@ pub async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Error> {
 ///
 /// # Errors
 /// Errors of `visit`; otherwise like [`Cluster::request`].
-pub async fn each_event(
+pub(crate) async fn each_event(
     cluster: &Arc<Cluster>,
     job: JobId,
     (publisher, batches): (&Publisher, Range<u64>),
@@ -113,18 +113,18 @@ struct Last {
 }
 
 /// The published rows of a stream up to some moment.
-pub struct Published {
+pub(crate) struct Published {
     /// The last row of each window and metric, with its cut; ids of events are left out.
-    pub rows: Vec<RowAt>,
+    pub(crate) rows: Vec<RowAt>,
     /// The union of the cuts of all rows.
-    pub cut: Cut,
+    pub(crate) cut: Cut,
 }
 
 /// Reads the last revision of each window and metric, all as of the same moment.
 ///
 /// # Errors
 /// Like [`Cluster::request`].
-pub async fn published(
+pub(crate) async fn published(
     cluster: &Cluster,
     job: JobId,
     plan: &StreamPlan,
@@ -195,13 +195,13 @@ fn is_before(row: &Row, moment: Option<&Cursor>) -> bool {
 }
 
 /// The state of a stream when its events were read.
-pub struct Stood {
+pub(crate) struct Stood {
     /// Its status, before.
-    pub status: StreamStatus,
+    pub(crate) status: StreamStatus,
     /// Events that are on no disk any more; their batches were never acknowledged.
-    pub lost: u64,
+    pub(crate) lost: u64,
     /// Batches that were not read and are retired.
-    pub gone: u64,
+    pub(crate) gone: u64,
 }
 
 /// Visits the valid events of a stream after those that were read before, for each publisher at least
@@ -210,7 +210,7 @@ pub struct Stood {
 /// # Errors
 /// Errors of `visit`; [`Error::Unreachable`] if batches of the cut can't be read in time; otherwise
 /// like [`Cluster::request`].
-pub async fn all_events(
+pub(crate) async fn all_events(
     cluster: &Arc<Cluster>,
     job: JobId,
     cuts: (Cut, &Cut),
@@ -233,7 +233,7 @@ pub(crate) async fn events_of(
     // A first read misses the events of publishers that are not listed any more.
     let begins = read.edges().next().is_none();
     loop {
-        let status = stream::status(cluster, job).await?;
+        let status = stream::status(cluster.as_ref(), job).await?;
         let parts = Parts::of(cluster, job, &status).await?;
         let add = |publisher: &Publisher, events| {
             tokio::task::block_in_place(|| visit(publisher, events, read.of(publisher.edge())))
@@ -325,7 +325,7 @@ pub(crate) async fn between_retirements<T>(
 ///
 /// # Errors
 /// [`Error::Incomplete`] if a stored event is not valid; otherwise like [`all_events`].
-pub async fn recount<'p>(
+pub(crate) async fn recount<'p>(
     cluster: &Arc<Cluster>,
     job: JobId,
     cut: &Cut,

@@ -21,53 +21,53 @@ use serde::Serialize;
 
 use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::{Error, Timing, files};
-pub use folder::CLIENT_PORT;
+pub(crate) use folder::CLIENT_PORT;
 use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
 pub(crate) use grow::lone_configurations;
-pub use grow::{NewNode, add_node};
+pub(crate) use grow::{NewNode, add_node};
 use host::{Host, check_different, check_names};
-pub use renew::{Renewed, renew};
+pub(crate) use renew::{Renewed, renew};
 
 /// The options.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub(crate) struct Options {
     /// The cluster's name.
-    pub cluster: String,
+    pub(crate) cluster: String,
     /// Names or addresses of the hosts, one per node, as the nodes reach each other.
-    pub hosts: Vec<String>,
+    pub(crate) hosts: Vec<String>,
     /// Addresses at which clients reach the nodes, in the same order, if they are not the hosts.
-    pub published: Vec<SocketAddr>,
+    pub(crate) published: Vec<SocketAddr>,
     /// Addresses at which browsers reach the nodes, in the same order. With them, the nodes listen for HTTP on all
     /// addresses, with TLS; without, only on loopback.
-    pub published_http: Vec<SocketAddr>,
+    pub(crate) published_http: Vec<SocketAddr>,
     /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's.
-    pub http_hosts: Vec<String>,
+    pub(crate) http_hosts: Vec<String>,
     /// The nodes' data folder, on their hosts.
-    pub data: PathBuf,
+    pub(crate) data: PathBuf,
     /// Copies of each batch.
-    pub replicas: u8,
+    pub(crate) replicas: u8,
     /// Copies on disk before a batch is acknowledged.
-    pub min_copies: u8,
+    pub(crate) min_copies: u8,
     /// Timing of the failure detector.
-    pub timing: Timing,
+    pub(crate) timing: Timing,
     /// The means to start dead nodes: `docker` or `none`.
-    pub reviver: String,
+    pub(crate) reviver: String,
     /// Whether clients may disturb the nodes (`cortado chaos`).
-    pub allow_chaos: bool,
+    pub(crate) allow_chaos: bool,
     /// Whether an existing cluster is kept. It is [renewed](renew), and gets the nodes that it lacks and the ports of `published_http`.
-    pub once: bool,
+    pub(crate) once: bool,
     /// Group of the nodes, if they do not run as the owner of the folder: in containers. The folder `client` then
     /// gets a copy of the profile, for clients in containers.
-    pub node_group: Option<u32>,
+    pub(crate) node_group: Option<u32>,
 }
 
 /// The outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Made {
+pub(crate) struct Made {
     /// The nodes' names.
-    pub nodes: Vec<NodeId>,
+    pub(crate) nodes: Vec<NodeId>,
     /// Whether the cluster existed already.
-    pub before: bool,
+    pub(crate) before: bool,
 }
 
 /// A node's configuration file.
@@ -105,7 +105,7 @@ struct NodeConfig<'a> {
 /// # Errors
 /// [`Error::BadInput`] if the options or the folder make no sense, [`Error::Io`] if a file can't be
 /// written.
-pub fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
+pub(crate) fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     check(options)?;
     let hosts =
         options.hosts.iter().map(|host| Host::parse(host)).collect::<Result<Vec<_>, _>>()?;

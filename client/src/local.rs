@@ -18,11 +18,11 @@ mod up;
 
 pub(crate) use crate::durability::Durability;
 pub use cortado_local::ProcessId;
-pub(crate) use down::{Ended, down, stop};
+pub(crate) use down::{down, stop};
 pub use folder::Folder;
 pub(crate) use grow::CLIENT_NAME;
 pub use nodes::NodeFolder;
 pub(crate) use page::page_token;
 pub use ports::PortClaim;
 pub(crate) use restart::restart;
-pub(crate) use up::{NodeCount, Options, UpReport, add, start, up, up_in_zones};
+pub(crate) use up::{Options, UpReport, add, start, up};

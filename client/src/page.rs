@@ -18,7 +18,7 @@ const HOLDER: &str = "local-page";
 pub(crate) async fn token(cluster: &Cluster, file: &Path) -> Result<String, Error> {
     let kept = fs::read_to_string(file).unwrap_or_default();
     let mut valid = None;
-    for token in access::tokens(cluster).await? {
+    for token in access::tokens(cluster).await?.0 {
         let id = format!("{:016x}", token.id);
         if token.name != HOLDER || token.role != Role::Reader {
             continue;
@@ -32,7 +32,7 @@ pub(crate) async fn token(cluster: &Cluster, file: &Path) -> Result<String, Erro
     if let Some(token) = valid {
         return Ok(token);
     }
-    let token = access::make_token(cluster, HOLDER, Role::Reader).await?.text;
+    let token = access::add_token(cluster, (HOLDER, Role::Reader), &[], None).await?.text;
     files::write(file, format!("{token}\n").as_bytes(), true)
         .map_err(|source| Error::io("write", file, source))?;
     Ok(token)

@@ -99,12 +99,12 @@ impl Replay<'_> {
         counts: &mut Replayed,
     ) -> Result<Candidates<'p>, Error> {
         let Self { cluster, job, .. } = *self;
-        let (_, files) = stream::schemas(cluster, job).await?;
+        let (_, files) = stream::schemas(cluster.as_ref(), job).await?;
         let schemas =
             SchemaSet::compile(plan, &files, requests::rules_to_follow(&**cluster, job).await?);
         let schemas = schemas.map_err(|error| Error::bad_input(error.to_string()))?;
         let marks = Marks::read(cluster, job, plan).await?;
-        let retired_ms = stream::status(cluster, job).await?.retired_ms();
+        let retired_ms = stream::status(cluster.as_ref(), job).await?.retired_ms();
         let mut candidates = Candidates::new(plan);
         for letter in letters {
             let line = match plan.id_fields() {

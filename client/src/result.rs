@@ -18,18 +18,18 @@ use cortado_protocol::job::{JobState, JobStatus, Manifest, ResultFile};
 use cortado_protocol::{ContentHasher, JobId};
 use cortado_sdk::Chunks;
 
-pub use self::format::ResultFormat;
+pub(crate) use self::format::ResultFormat;
 pub(crate) use self::format::write_report;
 pub(crate) use self::formulas::Formulas;
-pub use self::head::{Head, Heads};
-pub use self::sink::{RECEIPT, Sink};
+pub(crate) use self::head::Heads;
+pub(crate) use self::sink::{RECEIPT, Sink};
 use crate::{Cluster, Error, files};
 
 /// The result of a finished job.
 #[derive(Clone, Debug)]
-pub struct Finished {
+pub(crate) struct Finished {
     /// The files, including the receipt.
-    pub files: Vec<ResultFile>,
+    pub(crate) files: Vec<ResultFile>,
     chunks: u64,
     hash: u64,
 }
@@ -39,7 +39,7 @@ pub struct Finished {
 /// # Errors
 /// [`Error::Ended`] if the job failed or was cancelled, [`Error::Incomplete`] with what it waits
 /// for if it still runs, [`Error::BadInput`] if it is a stream.
-pub fn finished(status: &JobStatus) -> Result<Finished, Error> {
+pub(crate) fn finished(status: &JobStatus) -> Result<Finished, Error> {
     if let Some(error) = Error::of_job(status) {
         return Err(error);
     }
@@ -66,7 +66,7 @@ pub fn finished(status: &JobStatus) -> Result<Finished, Error> {
 /// # Errors
 /// [`Error::Incomplete`] if the bytes do not match the manifest: then discard what the sink has
 /// received. Otherwise like [`Cluster::request`].
-pub async fn fetch(
+pub(crate) async fn fetch(
     cluster: &Arc<Cluster>,
     job: JobId,
     finished: &Finished,
@@ -148,7 +148,7 @@ fn mismatch(what: &str) -> Error {
 
 /// Writes the files of a result into a folder. The files get their names once all are complete and
 /// checked; if this is dropped before that, it deletes them.
-pub struct FolderSink {
+pub(crate) struct FolderSink {
     folder: PathBuf,
     files: Vec<Part>,
     open: Option<BufWriter<File>>,
@@ -166,7 +166,7 @@ impl FolderSink {
     ///
     /// # Errors
     /// If it can't be made.
-    pub fn new(folder: &Path) -> Result<Self, Error> {
+    pub(crate) fn new(folder: &Path) -> Result<Self, Error> {
         fs::create_dir_all(folder).map_err(|source| Error::io("create", folder, source))?;
         Ok(Self { folder: folder.to_owned(), files: Vec::new(), open: None })
     }
@@ -175,7 +175,7 @@ impl FolderSink {
     ///
     /// # Errors
     /// If a file can't be written, or its content does not fit the format.
-    pub fn convert(&mut self, format: ResultFormat, plan: &Plan) -> Result<(), Error> {
+    pub(crate) fn convert(&mut self, format: ResultFormat, plan: &Plan) -> Result<(), Error> {
         self.close()?;
         for at in 0..self.files.len() {
             let Part { temporary: csv, file, .. } = &self.files[at];
@@ -200,7 +200,7 @@ impl FolderSink {
     ///
     /// # Errors
     /// If a file can't be renamed.
-    pub fn commit(mut self) -> Result<Vec<ResultFile>, Error> {
+    pub(crate) fn commit(mut self) -> Result<Vec<ResultFile>, Error> {
         self.close()?;
         let mut written = Vec::new();
         for Part { temporary, path, file } in std::mem::take(&mut self.files) {
@@ -252,7 +252,7 @@ impl Drop for FolderSink {
 }
 
 /// Discards the files, for callers that need only the receipt.
-pub struct NoSink;
+pub(crate) struct NoSink;
 
 impl Sink for NoSink {
     fn begin(&mut self, _: &ResultFile) -> Result<(), Error> {

@@ -11,7 +11,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{
-    Cursor, Place, Publisher, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
+    Cursor, Place, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
 pub(crate) use cortado_sdk::outputs::all_rows;
@@ -263,14 +263,6 @@ pub(crate) async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Opt
     }
     record(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
     Ok((newest, Some(set + 1)))
-}
-
-/// Opens the edge of a publisher.
-///
-/// # Errors
-/// [`Error::BadInput`] if it was opened with other options; otherwise like [`Cluster::request`].
-pub(crate) async fn open(cluster: &Cluster, job: JobId, publisher: Publisher) -> Result<(), Error> {
-    record(cluster, job, StreamRequest::Open(publisher)).await
 }
 
 /// Ends the stream once all publishers have ended.

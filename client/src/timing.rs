@@ -9,7 +9,7 @@ const SHARED_CORES: usize = 4;
 /// Timing of the failure detector.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub enum Timing {
+pub(crate) enum Timing {
     /// As suits a machine like this one, if all nodes run on it.
     #[default]
     Auto,
@@ -22,7 +22,7 @@ pub enum Timing {
 impl Timing {
     /// The value of the node's setting `profile`.
     #[must_use]
-    pub fn profile(self) -> &'static str {
+    pub(crate) fn profile(self) -> &'static str {
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         match self {
             Self::Lan => "lan",

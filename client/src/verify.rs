@@ -15,13 +15,13 @@ use crate::{Cluster, Error, job};
 
 /// The outcome of a check.
 #[derive(Clone, Debug)]
-pub struct Verified {
+pub(crate) struct Verified {
     /// The fetched receipt.
-    pub receipt: Receipt,
+    pub(crate) receipt: Receipt,
     /// Every problem, as a sentence; empty if there is none.
-    pub problems: Vec<String>,
+    pub(crate) problems: Vec<String>,
     /// Names of the files that were recomputed and compared.
-    pub compared: Vec<String>,
+    pub(crate) compared: Vec<String>,
 }
 
 /// Fetches and checks the receipt of a finished job; with `data`, recomputes all files and compares
@@ -30,12 +30,12 @@ pub struct Verified {
 /// # Errors
 /// If the job is not done, the dataset is a different one, or the cluster can't be reached.
 /// Problems of the result are not errors: they are in [`Verified::problems`].
-pub async fn verify(
+pub(crate) async fn verify(
     cluster: &Arc<Cluster>,
     job: JobId,
     data: Option<&Path>,
 ) -> Result<Verified, Error> {
-    let status = job::status(cluster, job, std::time::Duration::ZERO).await?;
+    let status = job::status(cluster.as_ref(), job, std::time::Duration::ZERO).await?;
     let finished = result::finished(&status)?;
     let mut hashes = Hashes::default();
     let receipt_bytes = result::fetch(cluster, job, &finished, &mut hashes).await?;
@@ -60,7 +60,7 @@ pub async fn verify(
 ///
 /// # Errors
 /// [`Error::Incomplete`] if it is not a receipt.
-pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
+pub(crate) fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
     cortado_session::parse_receipt(bytes)
 }
 
@@ -68,7 +68,7 @@ pub fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
 ///
 /// # Errors
 /// If the dataset can't be read, or can't be computed; [`Error::BadInput`] if the job reads stored tables.
-pub fn recompute(
+pub(crate) fn recompute(
     root: &Path,
     spec: &JobSpec,
     plan: &Plan,

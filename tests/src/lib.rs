@@ -23,4 +23,4 @@ pub mod packages;
 pub mod storm;
 
 // Only the tests use these. The manifest says why they are no dev-dependencies.
-use {sqllogictest as _, syn as _};
+use {cortado_dataset as _, sqllogictest as _};

@@ -25,7 +25,7 @@ const WHOLE_DEADLINE: Duration = Duration::from_secs(60);
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// Makes faults in one cluster.
-pub struct Chaos {
+pub(crate) struct Chaos {
     cluster: Arc<Cluster>,
     machines: Machines,
     /// The members at the start, with their addresses for clients.
@@ -38,7 +38,7 @@ impl Chaos {
     ///
     /// # Errors
     /// [`Error::Unreachable`] if no node answers, [`Error::BadInput`] if the folder is damaged.
-    pub async fn new(cluster: Arc<Cluster>, profile: &Path) -> Result<Self, Error> {
+    pub(crate) async fn new(cluster: Arc<Cluster>, profile: &Path) -> Result<Self, Error> {
         let view = cluster.view().await?;
         let nodes = view.members.iter().map(|member| (member.id, member.client_addr)).collect();
         let machines = Machines::of(profile, cluster.name())?;
@@ -47,7 +47,7 @@ impl Chaos {
 
     /// The nodes that can have faults.
     #[must_use]
-    pub fn nodes(&self) -> Vec<NodeId> {
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }
 
@@ -57,7 +57,11 @@ impl Chaos {
     /// # Errors
     /// [`Error::NotFound`] for an unknown node, [`Error::BadInput`] if a node does not run or
     /// refuses.
-    pub async fn inflict(&self, fault: &Fault, duration: Duration) -> Result<Vec<NodeId>, Error> {
+    pub(crate) async fn inflict(
+        &self,
+        fault: &Fault,
+        duration: Duration,
+    ) -> Result<Vec<NodeId>, Error> {
         for node in fault.nodes() {
             self.address(node)?;
         }
@@ -82,7 +86,7 @@ impl Chaos {
     ///
     /// # Errors
     /// [`Error::NotFound`] if there is no such node.
-    pub fn resume(&self, node: NodeId) -> Result<(), Error> {
+    pub(crate) fn resume(&self, node: NodeId) -> Result<(), Error> {
         self.address(node)?;
         self.machines.resume(node);
         Ok(())
@@ -93,7 +97,7 @@ impl Chaos {
     ///
     /// # Errors
     /// Like [`Chaos::inflict`].
-    pub async fn heal(&self, nodes: &[NodeId]) -> Result<Vec<NodeId>, Error> {
+    pub(crate) async fn heal(&self, nodes: &[NodeId]) -> Result<Vec<NodeId>, Error> {
         for node in nodes {
             self.resume(*node)?;
         }
@@ -104,7 +108,7 @@ impl Chaos {
     ///
     /// # Errors
     /// [`Error::Unreachable`] after a minute; it names the missing nodes.
-    pub async fn whole(&self) -> Result<(), Error> {
+    pub(crate) async fn whole(&self) -> Result<(), Error> {
         let deadline = Instant::now() + WHOLE_DEADLINE;
         loop {
             let view = self.cluster.view().await?;

@@ -7,7 +7,7 @@ use cortado_protocol::chaos::Disturbance;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// A node's process is killed.
     Kill,
     /// A node's process is paused.
@@ -32,7 +32,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -47,7 +47,7 @@ impl Kind {
 
     /// Its name on the command line.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
             Self::Pause => "pause",
@@ -65,7 +65,7 @@ impl Kind {
 
 /// A fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub(crate) enum Fault {
     /// The process of this node is killed.
     Kill(NodeId),
     /// The process of this node is paused.
@@ -112,7 +112,7 @@ pub enum Fault {
 
 /// One way of a node's traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Way {
+pub(crate) enum Way {
     /// What others send to it.
     In,
     /// What it sends to others.
@@ -122,7 +122,7 @@ pub enum Way {
 impl Fault {
     /// Its kind.
     #[must_use]
-    pub const fn kind(&self) -> Kind {
+    pub(crate) const fn kind(&self) -> Kind {
         match self {
             Self::Kill(_) => Kind::Kill,
             Self::Pause(_) => Kind::Pause,
@@ -139,7 +139,7 @@ impl Fault {
 
     /// The nodes that it affects.
     #[must_use]
-    pub fn nodes(&self) -> Vec<NodeId> {
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         match self {
             Self::Kill(node) | Self::Pause(node) | Self::DataCut { node, .. } => vec![*node],
             Self::Partition(groups) => groups.concat(),

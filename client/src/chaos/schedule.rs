@@ -23,27 +23,27 @@ const LASTS_MS: (u64, u64) = (1_000, 8_000);
 
 /// The faults to draw, and the duration.
 #[derive(Clone, Debug)]
-pub struct Weather {
+pub(crate) struct Weather {
     /// How long to make faults.
-    pub duration: Duration,
+    pub(crate) duration: Duration,
     /// Decides the faults. The same seed gives the same plan, but not the same run, since processes
     /// are not deterministic.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Kinds of faults.
-    pub kinds: Vec<Kind>,
+    pub(crate) kinds: Vec<Kind>,
 }
 
 /// A fault that was made.
 #[derive(Clone, Debug)]
-pub struct Act {
+pub(crate) struct Act {
     /// Its time since the start.
-    pub at: Duration,
+    pub(crate) at: Duration,
     /// The fault.
-    pub fault: Fault,
+    pub(crate) fault: Fault,
     /// How long it lasts; a kill lasts until the node is started again.
-    pub lasts: Duration,
+    pub(crate) lasts: Duration,
     /// The outcome, if it was not the intended one.
-    pub note: Option<String>,
+    pub(crate) note: Option<String>,
 }
 
 impl Weather {
@@ -54,7 +54,11 @@ impl Weather {
     /// # Errors
     /// [`Error::BadInput`] if a node refuses, [`Error::Unreachable`] if the cluster is not whole a
     /// minute after it was healed.
-    pub async fn run(&self, chaos: &Chaos, mut tell: impl FnMut(&Act)) -> Result<usize, Error> {
+    pub(crate) async fn run(
+        &self,
+        chaos: &Chaos,
+        mut tell: impl FnMut(&Act),
+    ) -> Result<usize, Error> {
         let plan = Plan::new(self.seed, &self.kinds, chaos.nodes(), self.duration);
         let began = Instant::now();
         let mut paused = BTreeSet::new();

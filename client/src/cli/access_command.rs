@@ -69,7 +69,7 @@ pub(super) async fn page(
 }
 
 pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (tokens, (scopes, expiries)) = access::tokens_with_expiries(cluster).await?;
+    let (tokens, (scopes, expiries)) = access::tokens(cluster).await?;
     let streams = |id: u64| scopes.get(&id).map_or(&[][..], Vec::as_slice);
     let listed: Vec<_> = tokens
         .iter()

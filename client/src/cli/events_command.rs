@@ -41,9 +41,9 @@ pub(super) async fn run(
             let name = named.unwrap_or(stream::DEFAULT_NAME);
             let (job, new) = stream::start(&cluster, name, &source).await?;
             if !new && !regions.is_empty() {
-                let (set, mut schemas) = stream::schemas(&*cluster, job).await?;
+                let (set, mut schemas) = stream::schemas(cluster.as_ref(), job).await?;
                 if stream::allow_regions(&mut schemas, &regions)? {
-                    stream::put_schemas(&*cluster, job, set + 1, schemas).await?;
+                    stream::put_schemas(cluster.as_ref(), job, set + 1, schemas).await?;
                 }
             }
             let outputs: Vec<_> = source.plan.outputs().collect();
@@ -86,8 +86,9 @@ pub(super) async fn run(
                 Some(folder) => stream::read_schemas(&folder)?,
                 None => stream::built_in(),
             };
-            let set = stream::status(&*cluster, job).await?.schema_set.map_or(0, |set| set + 1);
-            stream::put_schemas(&*cluster, job, set, files).await?;
+            let set =
+                stream::status(cluster.as_ref(), job).await?.schema_set.map_or(0, |set| set + 1);
+            stream::put_schemas(cluster.as_ref(), job, set, files).await?;
             output.show(&json!({ "stream": stream, "schema_set": set }), |_| {
                 format!("schema set {set} is in force")
             })

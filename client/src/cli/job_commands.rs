@@ -45,7 +45,7 @@ pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Resu
 }
 
 pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
-    let status = job::status(&*cluster, id, Duration::ZERO).await?;
+    let status = job::status(cluster.as_ref(), id, Duration::ZERO).await?;
     let sentence = if id.is_writer() && status.state == JobState::Done {
         job_text::outcome(session_on(cluster, Default::default()).table_of_job(id).await?)
     } else {
@@ -84,7 +84,7 @@ pub(super) async fn result(
     to: &Destination,
     output: Output,
 ) -> Result<(), Error> {
-    let status = job::status(cluster, id, Duration::ZERO).await?;
+    let status = job::status(cluster.as_ref(), id, Duration::ZERO).await?;
     finish(cluster, &status, to, output).await.map(|_| ())
 }
 

@@ -32,8 +32,9 @@ pub(super) async fn run(
         } => {
             let dir = dir.or(profile)?;
             let revive = reviver == Reviver::Process;
-            let options = Options { nodes, replicas, min_copies, timing, revive, allow_chaos };
-            let report = local::up_in_zones(&dir, &options, zones).await?;
+            let options =
+                Options { nodes, zones, replicas, min_copies, timing, revive, allow_chaos };
+            let report = local::up(&dir, &options).await?;
             show_up(&report, output).await
         }
         LocalCommand::Add { dir, count } => {

@@ -29,7 +29,7 @@ pub(super) async fn finish(
     let mut folder = out.map(FolderSink::new).transpose()?;
     let plan = match folder {
         Some(_) => {
-            let spec = job::spec(cluster, status.job).await?;
+            let spec = job::spec(cluster.as_ref(), status.job).await?;
             PlanSource::of_job(&spec)?.plan
         }
         None => Plan::none(),

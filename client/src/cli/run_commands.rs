@@ -284,7 +284,10 @@ pub(super) async fn resume(
     let again = || format!("resume {job}");
     let resumed = detachable(job, &rest, again, async {
         if job.is_writer() {
-            Session::resumable(job, &PlanSource::of_job(&job::spec(&*cluster, job).await?)?.plan)?;
+            Session::resumable(
+                job,
+                &PlanSource::of_job(&job::spec(cluster.as_ref(), job).await?)?.plan,
+            )?;
         }
         let (spec, _) = job::open(&cluster, job, &rest.data).await?;
         rest.announce(job, output)?;
@@ -303,7 +306,7 @@ async fn go_on(
 ) -> Result<(), Error> {
     let progress = ProgressBar::new();
     progress.note(Progress::Job(spec.job));
-    let status = job::status(&**cluster, spec.job, std::time::Duration::ZERO).await?;
+    let status = job::status(cluster.as_ref(), spec.job, std::time::Duration::ZERO).await?;
     if let Some(error) = Error::of_job(&status) {
         return Err(error);
     }

@@ -69,7 +69,7 @@ pub(super) async fn check(
     only_counts: bool,
     output: Output,
 ) -> Result<(), Error> {
-    let status = stream::status(cluster, job).await?;
+    let status = stream::status(cluster.as_ref(), job).await?;
     let mut wrong = wrong_counts(&status);
     let dispute = status.stall.as_ref().filter(|stall| stall.cause == StallCause::Disputed);
     wrong.extend(dispute.map(|dispute| dispute.why.clone()));

@@ -10,9 +10,9 @@ mod users;
 use std::fs;
 use std::path::Path;
 
-pub use calendar::Month;
+pub(crate) use calendar::Month;
 use cortado_session::lock;
-pub use files::{CoffeeOptions, WrittenFile};
+pub(crate) use files::{CoffeeOptions, WrittenFile};
 use files::{at, path_of};
 
 use crate::Error;
@@ -34,7 +34,7 @@ const FOLDERS: [&str; 7] = [
 /// # Errors
 /// [`Error::BadInput`] if the options make no sense, if a folder of the dataset has CSV files that
 /// would be mixed with the new ones, or if a file can't be written.
-pub fn generate(out: &Path, options: &CoffeeOptions) -> Result<Vec<WrittenFile>, Error> {
+pub(crate) fn generate(out: &Path, options: &CoffeeOptions) -> Result<Vec<WrittenFile>, Error> {
     check(options)?;
     let registrations = users::Registrations::new(options);
     let mut names = reference::names();

@@ -10,7 +10,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 /// A CSV file being written. Each `put_*` appends a field's text without separator; [`Self::comma`]
 /// and [`Self::end_row`] separate them.
-pub struct CsvWriter {
+pub(crate) struct CsvWriter {
     file: File,
     buffer: Vec<u8>,
     written: u64,
@@ -21,7 +21,7 @@ impl CsvWriter {
     ///
     /// # Errors
     /// If the file can't be created.
-    pub fn create(path: &Path, header: &str) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path, header: &str) -> io::Result<Self> {
         let file = File::create(path)?;
         let mut writer = Self { file, buffer: Vec::with_capacity(BUFFER_BYTES + 4096), written: 0 };
         writer.buffer.extend_from_slice(header.as_bytes());
@@ -30,12 +30,12 @@ impl CsvWriter {
     }
 
     /// Appends text as it is.
-    pub fn put(&mut self, text: &str) {
+    pub(crate) fn put(&mut self, text: &str) {
         self.buffer.extend_from_slice(text.as_bytes());
     }
 
     /// Appends a number.
-    pub fn put_number(&mut self, mut number: u64) {
+    pub(crate) fn put_number(&mut self, mut number: u64) {
         let mut digits = [0u8; 20];
         let mut at = digits.len();
         loop {
@@ -50,7 +50,7 @@ impl CsvWriter {
     }
 
     /// Appends a number of cents as an amount with one decimal place, or two if necessary.
-    pub fn put_amount(&mut self, cents: u64) {
+    pub(crate) fn put_amount(&mut self, cents: u64) {
         self.put_number(cents / 100);
         let (tenths, rest) = (cents / 10 % 10, cents % 10);
         self.buffer.extend_from_slice(&[b'.', b'0' + tenths as u8]);
@@ -60,19 +60,19 @@ impl CsvWriter {
     }
 
     /// Appends 128 bits in the form of a random UUID (RFC 9562 §5.4).
-    pub fn put_uuid(&mut self, high: u64, low: u64) {
+    pub(crate) fn put_uuid(&mut self, high: u64, low: u64) {
         let uuid = super::uuids::uuid_of(high, low).hyphenated();
         self.buffer.extend_from_slice(uuid.encode_lower(&mut [0; 36]).as_bytes());
     }
 
     /// Appends a number below 100 with two digits.
-    pub fn put_two_digits(&mut self, number: u64) {
+    pub(crate) fn put_two_digits(&mut self, number: u64) {
         self.buffer
             .extend_from_slice(&[b'0' + (number / 10 % 10) as u8, b'0' + (number % 10) as u8]);
     }
 
     /// Ends a field.
-    pub fn comma(&mut self) {
+    pub(crate) fn comma(&mut self) {
         self.buffer.push(b',');
     }
 
@@ -80,7 +80,7 @@ impl CsvWriter {
     ///
     /// # Errors
     /// If the file can't be written.
-    pub fn end_row(&mut self) -> io::Result<()> {
+    pub(crate) fn end_row(&mut self) -> io::Result<()> {
         self.buffer.push(b'\n');
         if self.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
@@ -89,7 +89,7 @@ impl CsvWriter {
     ///
     /// # Errors
     /// If the file can't be written.
-    pub fn finish(mut self) -> io::Result<u64> {
+    pub(crate) fn finish(mut self) -> io::Result<u64> {
         self.flush()?;
         Ok(self.written)
     }

@@ -16,7 +16,7 @@ pub(super) const CONFIG: &str = "node.toml";
 pub(super) const GOSSIP_PORT: u16 = 7400;
 pub(super) const PEER_PORT: u16 = 7401;
 /// The port for clients.
-pub const CLIENT_PORT: u16 = 7402;
+pub(crate) const CLIENT_PORT: u16 = 7402;
 /// The TCP port of HTTP.
 pub(super) const HTTP_PORT: u16 = 7403;
 

@@ -19,17 +19,17 @@ use crate::authorities::{Authorities, NodeFiles, internal};
 
 /// A node to add.
 #[derive(Clone, Debug)]
-pub struct NewNode {
+pub(crate) struct NewNode {
     /// Its name.
-    pub name: NodeId,
+    pub(crate) name: NodeId,
     /// The name or address of its host, as the other nodes reach it.
-    pub host: String,
+    pub(crate) host: String,
     /// The address at which clients reach it, if that is not its host.
-    pub published: Option<SocketAddr>,
+    pub(crate) published: Option<SocketAddr>,
     /// The address at which browsers reach it, if that is not its host.
-    pub published_http: Option<SocketAddr>,
+    pub(crate) published_http: Option<SocketAddr>,
     /// The configuration whose settings it copies. `None` takes the first one in the cluster's folder.
-    pub like: Option<PathBuf>,
+    pub(crate) like: Option<PathBuf>,
 }
 
 /// Writes the certificate and the configuration of a node into `out`, and adds the node to the profile in `dir`.
@@ -39,7 +39,7 @@ pub struct NewNode {
 /// # Errors
 /// [`Error::BadInput`] if `dir` has no authority or no configuration to copy, if another node has the name or the
 /// address, or if `out` is not empty; [`Error::Io`] if a file can't be written.
-pub fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, Error> {
+pub(crate) fn add_node(dir: &Path, node: &NewNode, out: &Path) -> Result<Vec<String>, Error> {
     let authorities = Authorities::of_cluster(dir)?;
     let profile = Profile::load(dir).map_err(internal)?;
     let host = Host::parse(&node.host)?;

@@ -17,17 +17,17 @@ use crate::cluster::REVOKED_FILE;
 
 /// What has become of a node's folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Renewed {
+pub(crate) struct Renewed {
     /// The node.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// Whether its configuration has changed.
-    pub settings: bool,
+    pub(crate) settings: bool,
     /// Whether it has a new certificate and key.
-    pub certificate: bool,
+    pub(crate) certificate: bool,
     /// Whether HTTP and PostgreSQL clients get the node's own certificate, and so must trust the cluster's authority.
-    pub shows_certificate: bool,
+    pub(crate) shows_certificate: bool,
     /// Names that these clients will miss in the certificate, because the authority could not issue a new one.
-    pub lacking: Vec<String>,
+    pub(crate) lacking: Vec<String>,
 }
 
 /// Renews the `folders` of nodes of the cluster in `dir`, or else all that are in `dir`. Each node gets `http_hosts` as
@@ -36,7 +36,7 @@ pub struct Renewed {
 /// # Errors
 /// [`Error::BadInput`] if a name or a configuration is malformed, or of another cluster: then nothing has changed.
 /// [`Error::Io`] if a file can't be read or written: then call it again.
-pub fn renew(
+pub(crate) fn renew(
     dir: &Path,
     folders: &[PathBuf],
     http_hosts: &[String],

@@ -16,11 +16,11 @@ const DRAIN_LIMIT: Duration = Duration::from_secs(120);
 
 /// How a node stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ended {
+pub(crate) struct Ended {
     /// The node.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// Whether it stopped by itself, so that it was not killed.
-    pub by_itself: bool,
+    pub(crate) by_itself: bool,
 }
 
 /// Stops all nodes at once (SIGINT: a fast stop that keeps the data), kills those that do not stop
@@ -28,7 +28,7 @@ pub struct Ended {
 ///
 /// # Errors
 /// [`Error::BadInput`] if there is no cluster, [`Error::Unreachable`] if a process does not end.
-pub fn down(path: &Path, wipe: bool) -> Result<Vec<Ended>, Error> {
+pub(crate) fn down(path: &Path, wipe: bool) -> Result<Vec<Ended>, Error> {
     let folder = Folder::open_locked(path)?;
     let ended = stop_all(&folder.nodes()?, STOP_LIMIT)?;
     if wipe {
@@ -66,7 +66,7 @@ pub(super) fn stop_all(nodes: &[NodeFolder], limit: Duration) -> Result<Vec<Ende
 ///
 /// # Errors
 /// [`Error::BadInput`] if it does not run.
-pub fn stop(node: &NodeFolder) -> Result<Ended, Error> {
+pub(crate) fn stop(node: &NodeFolder) -> Result<Ended, Error> {
     node.retire()?;
     let by_itself = node.end(Signal::TERM, DRAIN_LIMIT)?;
     Ok(Ended { node: node.name(), by_itself })

@@ -168,7 +168,7 @@ impl NodeFolder {
 
     /// Whether the operator stopped it, so that its peers do not start it.
     #[must_use]
-    pub fn is_retired(&self) -> bool {
+    pub(crate) fn is_retired(&self) -> bool {
         self.node_dir.is_retired()
     }
 
@@ -257,7 +257,7 @@ impl NodeFolder {
     ///
     /// # Errors
     /// [`Error::BadInput`] if it runs, [`Error::Io`] if the data can't be deleted.
-    pub fn wipe_disk(&self) -> Result<(), Error> {
+    pub(crate) fn wipe_disk(&self) -> Result<(), Error> {
         if self.process().is_some() {
             return Err(Error::bad_input(format!(
                 "{} runs; stop it first with `cortado local stop {}` or `kill`",

@@ -23,7 +23,7 @@ const WRONG_CONFIGURATION: i32 = 2;
 /// # Errors
 /// [`Error::BadInput`] if the daemon is of another release or refuses a configuration: then the nodes still run.
 /// Otherwise like [`up`](super::up).
-pub async fn restart(path: &Path) -> Result<(UpReport, Vec<Renewed>), Error> {
+pub(crate) async fn restart(path: &Path) -> Result<(UpReport, Vec<Renewed>), Error> {
     let folder = Folder::open_locked(path)?;
     let daemon = daemon()?;
     check_release(&daemon)?;

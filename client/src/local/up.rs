@@ -30,92 +30,51 @@ const DEFAULT_NODES: u16 = 5;
 
 /// The options of a new cluster.
 #[derive(Clone, Debug)]
-pub struct Options<N = Option<u16>> {
-    /// Number of nodes, in one of the forms of [`NodeCount`].
-    pub nodes: N,
+pub(crate) struct Options {
+    /// Number of nodes. An existing cluster is started only if it has the number that is given.
+    pub(crate) nodes: Option<u16>,
+    /// The nodes take so many zones in turn: `a`, `b` and so on.
+    pub(crate) zones: Option<u8>,
     /// Copies aimed at.
-    pub replicas: u8,
+    pub(crate) replicas: u8,
     /// Copies needed before an acknowledgement.
-    pub min_copies: u8,
+    pub(crate) min_copies: u8,
     /// Timing of the failure detector.
-    pub timing: Timing,
+    pub(crate) timing: Timing,
     /// Whether nodes start peers that have died.
-    pub revive: bool,
+    pub(crate) revive: bool,
     /// Whether clients may disturb the nodes (`cortado chaos`).
-    pub allow_chaos: bool,
-}
-
-/// A form of [`Options::nodes`].
-pub trait NodeCount: Copy + Send + Sync {
-    /// The number of nodes of a new cluster.
-    fn of_new(self) -> u16;
-
-    /// The number of nodes that an existing cluster must have; `None` for any number.
-    fn of_existing(self) -> Option<u16>;
-}
-
-/// A new cluster gets this number of nodes, or 5. An existing cluster is started only if it has
-/// the number that is given.
-impl NodeCount for Option<u16> {
-    fn of_new(self) -> u16 {
-        self.unwrap_or(DEFAULT_NODES)
-    }
-
-    fn of_existing(self) -> Option<u16> {
-        self
-    }
-}
-
-/// A new cluster gets this number of nodes. An existing cluster keeps its own number.
-impl NodeCount for u16 {
-    fn of_new(self) -> u16 {
-        self
-    }
-
-    fn of_existing(self) -> Option<u16> {
-        None
-    }
+    pub(crate) allow_chaos: bool,
 }
 
 /// The outcome of a start.
 #[derive(Clone, Debug)]
-pub struct UpReport {
+pub(crate) struct UpReport {
     /// The cluster's folder, which is also its profile.
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// Nodes that were started; the others were running already.
-    pub started: Vec<NodeId>,
+    pub(crate) started: Vec<NodeId>,
     /// The members as the first node sees them.
-    pub view: ClusterView,
+    pub(crate) view: ClusterView,
     /// How many failures the cluster survives.
-    pub durability: Durability,
+    pub(crate) durability: Durability,
 }
 
 /// Makes a cluster in `path`, or starts the stopped nodes of an existing one, and waits until every
 /// node sees every node alive.
 ///
 /// # Errors
-/// [`Error::BadInput`] for options that make no sense or an unsuitable folder;
+/// [`Error::BadInput`] for options that make no sense or that the cluster does not have, or an unsuitable folder;
 /// [`Error::Unreachable`] with the end of the nodes' logs if they do not see each other in time.
-pub async fn up(path: &Path, options: &Options<impl NodeCount>) -> Result<UpReport, Error> {
-    up_in_zones(path, options, None).await
-}
-
-/// Like [`up`]. The nodes of a new cluster take so many zones in turn: `a`, `b` and so on.
-///
-/// # Errors
-/// Like [`up`], and if an existing cluster was made with another number of zones.
-pub async fn up_in_zones(
-    path: &Path,
-    options: &Options<impl NodeCount>,
-    zones: Option<u8>,
-) -> Result<UpReport, Error> {
+pub(crate) async fn up(path: &Path, options: &Options) -> Result<UpReport, Error> {
+    let zones = options.zones;
     if let Some(zones) = zones.filter(|zones| !(1..=ZONES.count()).contains(&usize::from(*zones))) {
         return Err(Error::bad_input(format!("--zones {zones}: expected 1 to {}", ZONES.count())));
     }
     let folder = if Folder::exists(path) {
         Folder::open_locked(path)?
     } else {
-        let nodes = options.nodes.of_new();
+        let nodes = options.nodes.unwrap_or(DEFAULT_NODES);
         check(nodes, options)?;
         let wanted = Settings {
             cluster: format!("local-{:08x}", seed() as u32),
@@ -137,7 +96,7 @@ pub async fn up_in_zones(
     }
     let existing = folder.nodes()?.len();
     if let Some(nodes) =
-        options.nodes.of_existing().filter(|nodes| existing > 0 && usize::from(*nodes) != existing)
+        options.nodes.filter(|nodes| existing > 0 && usize::from(*nodes) != existing)
     {
         return Err(Error::bad_input(format!(
             "{} has {existing} nodes already, --nodes says {nodes}; leave it out, or add nodes with \
@@ -162,7 +121,7 @@ pub async fn up_in_zones(
 ///
 /// # Errors
 /// Like [`up`].
-pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
+pub(crate) async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
     let folder = Folder::open_locked(path)?;
     let existing = folder.nodes()?;
     let nodes = existing.len();
@@ -181,7 +140,10 @@ pub async fn add(path: &Path, count: u16) -> Result<UpReport, Error> {
 ///
 /// # Errors
 /// Like [`up`].
-pub async fn start(folder: &Folder, node: &NodeFolder) -> Result<(bool, Option<String>), Error> {
+pub(crate) async fn start(
+    folder: &Folder,
+    node: &NodeFolder,
+) -> Result<(bool, Option<String>), Error> {
     let started = node.start()?;
     let cluster = Cluster::from_folder(folder.path())?;
     let deadline = (Instant::now(), time_for(1));
@@ -205,7 +167,7 @@ fn time_for(nodes: usize) -> Duration {
     UP_TIME.0 + UP_TIME.1 * nodes as u32
 }
 
-fn check(nodes: u16, options: &Options<impl NodeCount>) -> Result<(), Error> {
+fn check(nodes: u16, options: &Options) -> Result<(), Error> {
     let Options { replicas, min_copies, .. } = *options;
     if nodes == 0 || usize::from(nodes) > limits::MEMBERS {
         return Err(Error::bad_input(format!(
@@ -334,14 +296,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn copies_are_lowered_to_the_number_of_nodes_and_said() {
-        let one = Durability::of(1, 3, 2);
-        assert_eq!((one.replicas, one.min_copies), (1, 1));
+    fn the_copies_are_said() {
+        let one = Durability { nodes: 1, replicas: 1, min_copies: 1 };
         assert_eq!(one.sentence(), "1 node: nothing survives the loss of its disk");
-        let two = Durability::of(2, 3, 2);
-        assert_eq!((two.replicas, two.min_copies), (2, 2));
-        let five = Durability::of(5, 3, 2);
-        assert_eq!((five.replicas, five.min_copies), (3, 2));
+        let five = Durability { nodes: 5, replicas: 3, min_copies: 2 };
         assert_eq!(
             five.sentence(),
             "5 nodes: acknowledged by fsync on 2 of 3; they share this machine, so nothing survives the loss of its disk"

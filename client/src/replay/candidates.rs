@@ -87,7 +87,7 @@ impl<'p> Candidates<'p> {
             if unread.is_empty() {
                 break;
             }
-            let status = stream::status(cluster, job).await?;
+            let status = stream::status(cluster.as_ref(), job).await?;
             let mut parts = Parts::of(cluster, job, &status).await?;
             // A merge may have replaced one of the wanted parts, and a compaction some of the batches.
             let is_there = |edge: &Edge| {

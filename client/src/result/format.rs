@@ -15,7 +15,7 @@ use crate::{Error, files};
 
 /// The format of result files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ResultFormat {
+pub(crate) enum ResultFormat {
     /// The bytes that the receipt names.
     #[default]
     Csv,
@@ -36,7 +36,7 @@ impl ResultFormat {
 
     /// The name of a result in this format: `best.csv` becomes `best.parquet`.
     #[must_use]
-    pub fn rename(self, name: &str) -> String {
+    pub(crate) fn rename(self, name: &str) -> String {
         if self == Self::Csv || name == RECEIPT {
             return name.to_owned();
         }

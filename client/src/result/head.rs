@@ -10,17 +10,17 @@ use crate::Error;
 const KEPT_BYTES: usize = 4 << 20;
 
 /// A report, the names of its columns, and its first rows.
-pub type Head = (ResultFile, Vec<Vec<String>>);
+pub(crate) type Head = (ResultFile, Vec<Vec<String>>);
 
 /// Passes a result on, and keeps the start of each report.
-pub struct Heads<'s> {
+pub(crate) struct Heads<'s> {
     sink: &'s mut (dyn Sink + Send),
     heads: Vec<(ResultFile, Vec<u8>)>,
 }
 
 impl<'s> Heads<'s> {
     /// Nothing yet; all is passed to `sink`.
-    pub fn new(sink: &'s mut (dyn Sink + Send)) -> Self {
+    pub(crate) fn new(sink: &'s mut (dyn Sink + Send)) -> Self {
         Self { sink, heads: Vec::new() }
     }
 
@@ -29,7 +29,7 @@ impl<'s> Heads<'s> {
     ///
     /// # Errors
     /// [`Error::Incomplete`] if a report is no CSV.
-    pub fn rows(self, count: usize) -> Result<Vec<Head>, Error> {
+    pub(crate) fn rows(self, count: usize) -> Result<Vec<Head>, Error> {
         let text = |row: &ResultRow| -> Vec<String> {
             let fields = row.fields().map(Option::unwrap_or_default);
             fields.map(|field| String::from_utf8_lossy(field).into_owned()).collect()

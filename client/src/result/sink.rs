@@ -5,10 +5,10 @@ use cortado_protocol::job::ResultFile;
 use crate::Error;
 
 /// Name of the receipt's file.
-pub const RECEIPT: &str = "receipt.json";
+pub(crate) const RECEIPT: &str = "receipt.json";
 
 /// Receives a result, file by file.
-pub trait Sink {
+pub(crate) trait Sink {
     /// Starts the next file.
     ///
     /// # Errors

@@ -134,8 +134,9 @@ impl Source<'_> {
         cuts.values()
             .chain(published.iter().map(|view| &view.settled))
             .for_each(|cut| least.join(cut));
-        let columns =
-            plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::bad_input)?;
+        let columns = plan
+            .columns_in(&stream::schemas(cluster.as_ref(), job).await?.1)
+            .map_err(Error::bad_input)?;
         let partials = published.iter().map(|view| Partials::new(&view.view, &columns));
         let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;
         let (mut kept, date) = (KeptEvents::default(), views::epochs(cluster, job, plan).await?);
@@ -240,11 +241,12 @@ impl Source<'_> {
         let (mut ids, is_whole) =
             history::between_retirements(self.cluster, self.job, attempt).await?;
         ids.sort_unstable();
-        let mut statements = match stream::all_rows(self.cluster, self.job, STATEMENTS).await {
-            // A stream that has ended under release 0.1 has no such output.
-            Err(Error::NotFound(_)) => Vec::new(),
-            statements => statements?,
-        };
+        let mut statements =
+            match stream::all_rows(self.cluster.as_ref(), self.job, STATEMENTS).await {
+                // A stream that has ended under release 0.1 has no such output.
+                Err(Error::NotFound(_)) => Vec::new(),
+                statements => statements?,
+            };
         // Two coordinators may have reported one statement.
         let mut seen = BTreeSet::new();
         statements.retain(|row| seen.insert(row.get("statement_id").map(Value::to_string)));

@@ -10,7 +10,7 @@ pub(super) const DAY_SECONDS: u64 = 86_400;
 
 /// A month of the Gregorian calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Month {
+pub(crate) struct Month {
     year: u16,
     /// 1 to 12.
     month: u8,

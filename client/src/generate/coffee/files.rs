@@ -7,26 +7,26 @@ use crate::Error;
 
 /// The options.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CoffeeOptions {
+pub(crate) struct CoffeeOptions {
     /// Months of sales, without repetition.
-    pub months: Vec<Month>,
+    pub(crate) months: Vec<Month>,
     /// Transactions in each month.
-    pub transactions_per_month: u64,
+    pub(crate) transactions_per_month: u64,
     /// Registered customers.
-    pub users: u64,
+    pub(crate) users: u64,
     /// The seed; the same options give the same bytes.
-    pub seed: u64,
+    pub(crate) seed: u64,
 }
 
 /// A written file.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct WrittenFile {
+pub(crate) struct WrittenFile {
     /// Path below the dataset's directory.
-    pub name: String,
+    pub(crate) name: String,
     /// Data rows.
-    pub rows: u64,
+    pub(crate) rows: u64,
     /// Length in bytes.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 /// Adds the path to an I/O error.
