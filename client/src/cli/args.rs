@@ -439,11 +439,6 @@ pub(super) struct CoffeeArguments {
     pub(super) seed: u64,
 }
 
-/// An argument that is not `what` it must be. The parser adds its name and value.
-fn expected(what: impl std::fmt::Display) -> Error {
-    Error::bad_input(format!("expected {what}"))
-}
-
 /// Parses an id for a new job.
 fn new_id(text: &str) -> Result<JobId, Error> {
     let id = text.parse::<JobId>().map_err(|error| Error::bad_input(error.to_string()))?;

@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use cortado_protocol::chaos::{LONGEST_DELAY_MS, LONGEST_MS};
 use cortado_protocol::{IdError, NodeId};
 
-use super::expected;
 use crate::Error;
 use crate::chaos::{Kind, Way};
 
@@ -147,7 +146,7 @@ impl FromStr for Group {
 }
 
 fn lasting(text: &str) -> Result<Duration, Error> {
-    let wrong = || expected("a time like 500ms, 30s or 2m, an hour at most");
+    let wrong = || Error::bad_input("expected a time like 500ms, 30s or 2m, an hour at most");
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let number: u64 = digits.parse().map_err(|_| wrong())?;
     let millis = match &text[digits.len()..] {

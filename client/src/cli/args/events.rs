@@ -6,7 +6,6 @@ use clap::{Args, Subcommand};
 use cortado_engine::MaxRejects;
 use cortado_protocol::stream::{Cursor, Place};
 
-use super::expected;
 use crate::Error;
 
 /// `cortado events …`
@@ -363,4 +362,9 @@ fn seconds(text: &str) -> Result<f64, Error> {
         _ => return Err(expected("a time such as 60s, 5m or 1h")),
     };
     Ok(number(digits)? * unit)
+}
+
+/// An argument that is not `what` it must be. The parser adds its name and value.
+fn expected(what: impl std::fmt::Display) -> Error {
+    Error::bad_input(format!("expected {what}"))
 }
