@@ -127,7 +127,7 @@ impl Outcome {
             Ok(Answer::Copy { rows, to }) => (rows, Some(to)),
             Ok(Answer::Plan(stages)) => return (Self::Plan(stages), None),
             Ok(other) => return (Self::Other(other), None),
-            Err(Error::Mistake { error: SqlError { message, place, code }, .. }) => {
+            Err(Error::Mistake { error: SqlError { message, place, code, .. }, .. }) => {
                 return (Self::Mistake(message, place, code), None);
             }
             Err(error) => return (Self::Failure(error.into()), None),
@@ -161,7 +161,7 @@ impl Outcome {
             Self::Plan(stages) => Ok(Answer::Plan(stages)),
             Self::Other(answer) => Ok(answer),
             Self::Mistake(message, place, code) => {
-                Err(script.mistake(&SqlError { message, place, code }))
+                Err(script.mistake(&SqlError::new(message, place).coded(code)))
             }
             Self::Failure(failure) => Err(failure.into()),
         })

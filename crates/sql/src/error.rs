@@ -44,12 +44,19 @@ pub struct SqlError {
     pub place: Option<Place>,
     /// What kind of mistake it is.
     pub code: SqlState,
+    /// The name of the column that is not known, if that is the mistake.
+    pub unknown_column: Option<Box<str>>,
 }
 
 impl SqlError {
     /// An error, at a place of the statement if that is known.
     pub fn new(message: impl Into<String>, place: Option<Place>) -> Self {
-        Self { message: message.into(), place, code: SqlState::INVALID_STATEMENT }
+        Self {
+            message: message.into(),
+            place,
+            code: SqlState::INVALID_STATEMENT,
+            unknown_column: None,
+        }
     }
 
     /// The same error with this code.

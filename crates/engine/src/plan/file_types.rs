@@ -87,7 +87,7 @@ fn with_stream_times(
 }
 
 fn doubt(message: String) -> Unprepared {
-    SqlError { message, place: None, code: SqlState::TYPE_MISMATCH }.into()
+    SqlError::new(message, None).coded(SqlState::TYPE_MISMATCH).into()
 }
 
 /// Whether the values of a column are written as the files have them.
@@ -129,10 +129,8 @@ fn can_retype(files: &FileTable, retyped: &Retyped) -> bool {
 /// The catalog for a query that names a whole struct of Parquet, whose fields are columns.
 fn with_structs(catalog: &Catalog, outcome: &Outcome) -> Option<Catalog> {
     let Err(Unprepared::Wrong(error)) = outcome else { return None };
-    let (message, mut wider) = (error.message.to_lowercase(), catalog.clone());
-    let is_named = |name: &mut String| {
-        error.code == SqlState::UNDEFINED_COLUMN && message.contains(&name.to_lowercase())
-    };
+    let (unknown, mut wider) = (error.unknown_column.as_ref()?.to_lowercase(), catalog.clone());
+    let is_named = |name: &mut String| name.to_lowercase() == unknown;
     for (pattern, remarks) in &mut wider.remarks {
         let keys = [("type", "text?"), (FileTable::AS, "jsonb")];
         let described =

@@ -65,5 +65,7 @@ pub(super) fn unknown(kind: &str, name: &str, known: &[&str], at: Span) -> Unpre
         "table" => SqlState::UNDEFINED_TABLE,
         _ => SqlState::UNDEFINED_OBJECT,
     };
-    coded(code, format!("unknown {kind} '{name}'{hint}"), at)
+    let error = SqlError::new(format!("unknown {kind} '{name}'{hint}"), Place::of(at.start));
+    let unknown_column = (code == SqlState::UNDEFINED_COLUMN).then(|| name.into());
+    SqlError { code, unknown_column, ..error }.into()
 }

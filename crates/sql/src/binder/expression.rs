@@ -137,7 +137,7 @@ impl<'b, 'c> Block<'b, 'c> {
         let code_of_construct = self.failed_as.take().unwrap_or(SqlState::LIMIT);
         node.map_err(|CompileError { message, code }| {
             let code = code.unwrap_or(code_of_construct);
-            failure.unwrap_or_else(|| SqlError { message, place, code }.into())
+            failure.unwrap_or_else(|| SqlError::new(message, place).coded(code).into())
         })
     }
 
