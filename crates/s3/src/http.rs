@@ -1,16 +1,14 @@
-//! Carries the requests of `object_store` over the HTTP client that webhooks use, too, and decides which are repeated.
+//! Carries the requests of `object_store` over `reqwest`, and decides which are repeated.
 
 use bytes::Bytes;
-use hyper::header::{HeaderValue, PROXY_AUTHORIZATION};
-use hyper::{Response, StatusCode};
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
+use hyper::{Request, Response, StatusCode};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use reqwest::{Body, Client};
 
-use crate::connect::{Connector, connector};
+use crate::connect::client;
 use crate::error::{Cause, Error, causes, code_in};
 use crate::exchange::{Upload, exchange};
 use crate::keys;
@@ -21,11 +19,9 @@ const STALLED: [&str; 2] = ["RequestTimeout", "IncompleteBody"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Http {
-    client: Client<Connector, Upload>,
+    client: Client,
     /// How errors name the proxy; empty without one.
     through: String,
-    /// The login at a proxy that reads the requests. A tunnel has its own, which the service must not see.
-    login: Option<HeaderValue>,
 }
 
 /// A failure that no retry mends.
@@ -35,15 +31,12 @@ fn for_good(why: String) -> HttpError {
 
 impl Http {
     pub(crate) fn new(settings: &Settings) -> Result<Self, Error> {
-        let proxy = settings.proxy.as_ref();
-        let forwarding = proxy.filter(|_| settings.address.starts_with("http:"));
-        Ok(Self {
-            client: Client::builder(TokioExecutor::new()).build(connector(settings)?),
-            through: proxy
-                .map(|proxy| format!(", through the proxy {}", proxy.uri()))
-                .unwrap_or_default(),
-            login: forwarding.and_then(|proxy| proxy.basic_auth().cloned()),
-        })
+        let through = settings.proxy.as_ref().map(|it| format!(", through the proxy {}", it.uri()));
+        Ok(Self { client: client(settings)?, through: through.unwrap_or_default() })
+    }
+
+    async fn send(&self, request: Request<Upload>) -> reqwest::Result<Response<Body>> {
+        Ok(self.client.execute(request.map(Body::wrap).try_into()?).await?.into())
     }
 
     fn login_refused(&self) -> HttpError {
@@ -104,11 +97,10 @@ impl HttpConnector for Http {
 
 #[async_trait::async_trait]
 impl HttpService for Http {
-    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let query = request.uri().query().unwrap_or_default();
         let is_listing = query.split('&').any(|pair| pair == "list-type=2");
-        request.headers_mut().extend(self.login.clone().map(|login| (PROXY_AUTHORIZATION, login)));
-        let answer = exchange(request, |request| self.client.request(request)).await;
+        let answer = exchange(request, |request| self.send(request)).await;
         self.judge(answer.map_err(|error| self.failed(&error))?, is_listing)
     }
 }
