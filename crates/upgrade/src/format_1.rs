@@ -19,6 +19,7 @@ use cortado_protocol::{JobId, NodeId, frame};
 use crate::error::UpgradeError;
 use crate::formats::Formats;
 use crate::staging::{self, Staged};
+pub(crate) use payloads::peers;
 use segments::OldLog;
 
 /// The version in the headers of its segments.

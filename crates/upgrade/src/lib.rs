@@ -8,17 +8,19 @@
 //! - [`check`] writes nothing. A folder that it refuses is as it was.
 //! - [`upgrade`] may be stopped at any write, by a crash or a full disk. Then either all old files are
 //!   still there, or all new ones are durable and the next call puts them in place.
-//! - Everything that knows a format which is no longer written is in this crate, in a module named after
-//!   the format. Such a module shares no type with today's code that today's code may change.
+//! - Each migrated format has a module, which shares no type that today's code may change.
+//!   docs/internals/changing-a-format.md lists the old formats that are read in place.
 
 mod error;
 mod format_1;
 mod formats;
 mod staging;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cortado_log::{FORMAT_VERSION, READ_VERSIONS, Storage, survey};
+use cortado_core::{Core, StateFile};
+use cortado_log::{FORMAT_VERSION, READ_VERSIONS, StateFiles, Storage, survey};
 use cortado_protocol::{NodeId, PROTOCOL_VERSION};
 
 pub use error::UpgradeError;
@@ -43,15 +45,31 @@ pub fn check(storage: &Arc<dyn Storage>) -> Result<(), UpgradeError> {
     Ok(())
 }
 
-/// Whether an earlier release has written the folder, and could still open it.
+/// The members that count, by the roster of an earlier release; `None` unless the folder is of such a release. The
+/// `blank` core only reads the files, and nothing is written.
 ///
 /// # Errors
 /// If the disk fails.
-pub fn is_of_earlier_release(storage: &Arc<dyn Storage>) -> Result<bool, UpgradeError> {
-    Ok(match Formats::read(storage)? {
+pub fn earlier_members(
+    storage: &Arc<dyn Storage>,
+    mut blank: Core,
+) -> Result<Option<BTreeSet<NodeId>>, UpgradeError> {
+    let is_earlier = match Formats::read(storage)? {
         Some(formats) => formats.protocol < PROTOCOL_VERSION,
         None => !survey(&**storage)?.is_empty(),
-    })
+    };
+    if !is_earlier {
+        return Ok(None);
+    }
+    let state = StateFiles::new(Arc::clone(storage));
+    for file in [StateFile::Members, StateFile::Map] {
+        // The node says what to do about a damaged file when it restores its state.
+        if let Ok(Some(bytes)) = state.read(&file.name()) {
+            let _ = blank.restore_state(file, &bytes);
+        }
+    }
+    let members = BTreeSet::from_iter(blank.counted_members());
+    Ok(Some(if members.is_empty() { format_1::peers(&state) } else { members }))
 }
 
 /// Brings the folder of a node to today's formats. From then on, earlier releases refuse it. Call it before the log is

@@ -249,27 +249,12 @@ impl Disk {
         })
     }
 
-    /// The members that count, by the roster of an earlier release; `None` unless the folder is of such a release. It
-    /// writes nothing. The `blank` core only reads the files.
+    /// See [`cortado_upgrade::earlier_members`].
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn earlier_members(&self, mut blank: Core) -> anyhow::Result<Option<BTreeSet<NodeId>>> {
-        if !cortado_upgrade::is_of_earlier_release(&self.storage)? {
-            return Ok(None);
-        }
-        for file in [StateFile::Members, StateFile::Map] {
-            // `restore_state` says what to do about a damaged file.
-            if let Ok(Some(bytes)) = self.state.0.read(&file.name()) {
-                let _ = blank.restore_state(file, &bytes);
-            }
-        }
-        let mut members = BTreeSet::from_iter(blank.counted_members());
-        if members.is_empty() {
-            // Release 0.1.0 has no roster.
-            members.extend(self.state.peers()?.iter().map(|peer| peer.id));
-        }
-        Ok(Some(members))
+    pub fn earlier_members(&self, blank: Core) -> anyhow::Result<Option<BTreeSet<NodeId>>> {
+        Ok(cortado_upgrade::earlier_members(&self.storage, blank)?)
     }
 
     /// Migrates what an earlier release wrote. Call it before

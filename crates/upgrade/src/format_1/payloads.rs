@@ -1,9 +1,10 @@
 //! The payloads and state files that came with log format 1, as postcard encodes them. These types are frozen.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use cortado_log::StateFiles;
-use cortado_protocol::{JobId, Slot, SlotSet, frame};
+use cortado_protocol::{JobId, NodeId, Slot, SlotSet, frame};
 use serde::{Deserialize, Serialize};
 
 use crate::error::UpgradeError;
@@ -118,4 +119,11 @@ pub(super) fn tombstones(state: &StateFiles) -> Result<BTreeSet<JobId>, UpgradeE
     let Some(bytes) = state.read("tombstones")? else { return Ok(BTreeSet::new()) };
     frame::from_postcard(&bytes)
         .map_err(|error| UpgradeError::Disk(format!("state file 'tombstones': {error}")))
+}
+
+/// The peers that a node has seen, which stand in for the roster that this format lacks. A damaged file names none.
+pub(crate) fn peers(state: &StateFiles) -> BTreeSet<NodeId> {
+    let bytes = state.read("peers").ok().flatten().unwrap_or_default();
+    let peers: Vec<(NodeId, SocketAddr)> = frame::from_postcard(&bytes).unwrap_or_default();
+    peers.into_iter().map(|(id, _)| id).collect()
 }

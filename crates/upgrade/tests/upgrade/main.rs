@@ -6,6 +6,8 @@ mod watched;
 
 use std::sync::{Arc, Mutex};
 
+use cortado_core::Core;
+use cortado_core::testing::{NoStreams, config, node};
 use cortado_log::{FORMAT_VERSION, Fate, MemStorage, StateFiles, Unsynced};
 use cortado_protocol::JobId;
 use cortado_protocol::expiry::Forgotten;
@@ -130,14 +132,18 @@ fn newer_versions_are_refused_untouched_and_both_versions_are_named() {
 }
 
 #[test]
-fn a_folder_is_of_an_earlier_release_until_it_is_upgraded() {
-    let is_earlier = |folder| cortado_upgrade::is_of_earlier_release(&shared(folder)).unwrap();
+fn a_folder_of_an_earlier_release_names_its_members_until_it_is_upgraded() {
+    let members = |folder| {
+        let blank = Core::new(config("node-2", 0), NoStreams);
+        cortado_upgrade::earlier_members(&shared(folder), blank).unwrap()
+    };
     let folders = [FORMAT_1, FORMAT_9, "302e073/data-killed", "e6832cd/data-killed"].map(released);
     for folder in &folders {
-        assert!(is_earlier(folder));
+        let found = members(folder).unwrap();
+        assert!(found.contains(&node("node-1")) && found.contains(&node("node-3")), "{found:?}");
         upgrade(folder).unwrap();
-        assert!(!is_earlier(folder));
+        assert_eq!(members(folder), None);
     }
     let empty = Arc::new(MemStorage::new());
-    assert!(!is_earlier(&empty));
+    assert_eq!(members(&empty), None);
 }
