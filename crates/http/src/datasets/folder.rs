@@ -15,6 +15,7 @@ use std::time::{Duration, SystemTime};
 
 use axum::http::StatusCode;
 use cortado_protocol::JobId;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -84,21 +85,13 @@ fn is_name(part: &str) -> bool {
 
 /// The name of a folder that stands for a client's name.
 fn folder_of(owner: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    let put = |byte: u8| if plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") };
-    owner.bytes().map(put).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+    utf8_percent_encode(owner, ESCAPED).to_string()
 }
 
 /// The client's name that a folder stands for.
 fn owner_of(folder: &str) -> Option<String> {
-    let mut parts = folder.split('%');
-    let mut owner = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (code, rest) = part.split_at_checked(2)?;
-        owner.push(u8::from_str_radix(code, 16).ok()?);
-        owner.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(owner).ok()
+    Some(percent_decode_str(folder).decode_utf8().ok()?.into_owned())
 }
 
 /// The entries of a folder; none if it does not exist.
