@@ -1,9 +1,8 @@
 //! Deliveries of rows to webhooks.
 
-use std::fmt::Write;
-
 use cortado_protocol::stream::{Place, Row};
 use cortado_protocol::wide_hash;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::{Map, Value};
 
 use crate::letter_rows::shortened;
@@ -49,14 +48,8 @@ const KEY_BYTES: usize = 512;
 /// A key as the value of a header: visible ASCII characters, and others percent-encoded (RFC 3986
 /// §2.1).
 fn plain(key: &str) -> String {
-    let mut plain = String::with_capacity(key.len());
-    for byte in key.bytes() {
-        if byte.is_ascii_graphic() && byte != b'%' {
-            plain.push(char::from(byte));
-        } else {
-            let _ = write!(plain, "%{byte:02X}");
-        }
-    }
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
+    let plain = utf8_percent_encode(key, ESCAPED).to_string();
     if plain.len() > KEY_BYTES { format!("{:032x}", wide_hash(key.as_bytes())) } else { plain }
 }
 
