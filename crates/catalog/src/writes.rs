@@ -1,6 +1,6 @@
 //! The keys that recent commits have written. Beyond that window, the last change of an object decides about a conflict.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
@@ -66,17 +66,6 @@ impl Writes {
             }
             _ => false,
         }
-    }
-
-    /// Whether no commit between two versions has written a key that the later one writes.
-    pub(crate) fn are_first_since(&self, since: u64, version: u64, object: JobId) -> bool {
-        let later = self.window.iter().rev().take_while(|write| write.version > since);
-        let later = later.filter(|write| write.object == object);
-        let own = BTreeSet::from_iter(
-            later.clone().filter(|write| write.version == version).map(|write| write.key),
-        );
-        self.objects.get(&object).is_some_and(|versions| versions.whole <= since)
-            && later.filter(|write| write.version < version).all(|write| !own.contains(&write.key))
     }
 
     /// The object is dropped.

@@ -22,12 +22,6 @@ impl State {
         self.outboxes.iter().map(|(stream, outbox)| (*stream, outbox))
     }
 
-    /// Whether the commit of a version is the first one since an earlier version that writes its ids to a stream.
-    #[must_use]
-    pub fn has_new_ids(&self, stream: JobId, since: u64, version: u64) -> bool {
-        since >= self.recovered && self.writes.are_first_since(since, version, stream)
-    }
-
     /// No part with events of an earlier version can be committed any more.
     #[must_use]
     pub const fn purged(&self) -> u64 {

@@ -157,16 +157,3 @@ fn a_stream_that_is_to_end_gets_no_view() {
     assert_eq!(Vec::from_iter(state.names()), [&stream]);
     assert!(state.has(&Change::Reserve { name: late, is_of_sql: true }).is_err());
 }
-
-#[test]
-fn the_ids_of_a_commit_are_new_unless_one_in_between_may_have_them() {
-    let mut state = opened();
-    let since = state.version();
-    let id = |id| Keys::from_iter([id]);
-    for (written, are_new) in
-        [(id(1), true), (id(2), true), (id(1), false), (Keys::All, false), (id(3), false)]
-    {
-        send(&mut state, since, events(since, 0), Access { written, ..Access::default() });
-        assert_eq!(state.has_new_ids(STREAM, since, state.version()), are_new);
-    }
-}
