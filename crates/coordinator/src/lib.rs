@@ -45,7 +45,6 @@ mod baseline_readers;
 mod committed;
 mod compaction;
 mod comparison;
-mod couriers;
 mod crashes;
 mod deliveries;
 mod delivering;
@@ -72,6 +71,7 @@ mod promises;
 mod reading;
 mod refusals;
 mod relay;
+mod relay_workers;
 mod requests;
 mod retiring;
 mod round_pacer;
@@ -113,7 +113,7 @@ pub struct Streams {
     /// Clients that wait for the hosts of shards.
     pages: pages::Pages,
     /// The committed batches that this node sends, for any coordinator.
-    couriers: couriers::Couriers,
+    relay_workers: relay_workers::RelayWorkers,
     /// When their memory is counted next.
     count_at: Duration,
 }

@@ -4,7 +4,9 @@
 //! for the commits before it. Both learn of an outbox from the stream's log, which has its publisher before the catalog
 //! opens it. A stream that has had no statement needs no catalog.
 
-use cortado_core::coordinator::{CatalogChange, Facts, Outbox, Relayed, StreamLog, StreamOutbox};
+use cortado_core::coordinator::{
+    CatalogChange, Facts, InternalRequest, Outbox, StreamLog, StreamOutbox,
+};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::outbox::{Fence, Position};
 use cortado_protocol::stream::{Floors, Publisher};
@@ -106,7 +108,7 @@ impl Stream {
         let is_due = rules(fence) != rules(known)
             || fence.taken > known.taken && self.relay.may_report(facts.now);
         if is_due && facts.catalog_takes_changes() {
-            out.relay(job, Relayed::Raise(fence));
+            out.request(job, InternalRequest::Raise(fence));
         }
     }
 
@@ -146,7 +148,10 @@ impl Stream {
                 outbox.fenced_at.is_none_or(|end| self.has_read(end))
             }
             _ => {
-                out.relay(job, Relayed::Raise(Fence { retiring, ..self.fence(facts, job) }));
+                out.request(
+                    job,
+                    InternalRequest::Raise(Fence { retiring, ..self.fence(facts, job) }),
+                );
                 false
             }
         }

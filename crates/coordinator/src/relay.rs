@@ -1,4 +1,5 @@
-//! The relay: has [couriers](crate::couriers) send the batches that the catalog has committed for a stream, and tells sessions when they are durable.
+//! The message relay of a stream's transactional outbox: has [workers](crate::relay_workers) send the batches that the
+//! catalog has committed for the stream, and tells sessions when they are durable.
 //!
 //! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
 //! view needs no catalog.
@@ -19,15 +20,15 @@ use cortado_protocol::{Coverage, JobId, NodeId, frame};
 
 use crate::barrier::PATIENCE;
 use crate::committed::Committed;
-use crate::couriers::{Order, TIMEOUT};
+use crate::relay_workers::{RelayTask, TIMEOUT};
 use crate::state::State;
 
 /// Most batches on their way: of one commit, and of all.
 const FLIGHTS: (usize, usize) = (4, 32);
 /// Pause after a refusal, and between two reports to the catalog.
 const PAUSE: Duration = Duration::from_millis(200);
-/// After this time without an answer of another node, this one is the courier.
-const COURIER_PATIENCE: Duration = Duration::from_secs(2);
+/// After this time without an answer of another node, this one is the worker.
+const WORKER_PATIENCE: Duration = Duration::from_secs(2);
 /// Most sessions that wait.
 const SESSIONS: usize = 1_024;
 
@@ -47,7 +48,7 @@ struct Flight {
     /// When it begins again.
     due: Duration,
     /// The node that was asked last.
-    courier: Option<NodeId>,
+    worker: Option<NodeId>,
     /// Why it has failed last.
     failure: Option<String>,
     /// Since when its block can't be read.
@@ -157,13 +158,13 @@ impl Relay {
         }
     }
 
-    /// These nodes have lost their orders.
-    pub(super) fn lose_couriers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
-        let lost = self.flights.values_mut().filter(|flight| flight.courier.is_some_and(&is_gone));
+    /// These nodes have lost their tasks.
+    pub(super) fn lose_workers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        let lost = self.flights.values_mut().filter(|flight| flight.worker.is_some_and(&is_gone));
         lost.for_each(|flight| flight.due = Duration::ZERO);
     }
 
-    /// Takes a courier's answer. Returns the batch's place if it is durable.
+    /// Takes a worker's answer. Returns the batch's place if it is durable.
     pub(super) fn on_sent(
         &mut self,
         now: Duration,
@@ -199,7 +200,7 @@ impl Flight {
             commit,
             ticket: 0,
             due: Duration::ZERO,
-            courier: None,
+            worker: None,
             failure: None,
             missed_at: None,
         }
@@ -213,22 +214,21 @@ impl Flight {
         (self.due, self.failure) = (now + PAUSE, Some(why.to_owned()));
     }
 
-    /// Asks an owner of the block first. After any failure, this node is the courier.
+    /// Asks an owner of the block first. After any failure, this node is the worker.
     fn begin(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position) {
-        let (order, me) = (self.order(facts, job, at), facts.config.node);
-        let block = order.block.as_ref().filter(|_| self.courier.is_none());
-        let courier = block.and_then(|block| self.owner_of(facts, block)).unwrap_or(me);
-        let patience = if courier == me { TIMEOUT } else { COURIER_PATIENCE };
-        (self.ticket, self.due, self.courier) =
-            (out.fresh_id(), facts.now + patience, Some(courier));
+        let (task, me) = (self.task(facts, job, at), facts.config.node);
+        let block = task.block.as_ref().filter(|_| self.worker.is_none());
+        let worker = block.and_then(|block| self.owner_of(facts, block)).unwrap_or(me);
+        let patience = if worker == me { TIMEOUT } else { WORKER_PATIENCE };
+        (self.ticket, self.due, self.worker) = (out.fresh_id(), facts.now + patience, Some(worker));
         out.send_with(
-            courier,
+            worker,
             PeerMessage::Shards(job, ShardMessage::Carry(self.ticket)),
-            frame::to_postcard(&order),
+            frame::to_postcard(&task),
         );
     }
 
-    /// If this node owns the only block of a commit, it saves the session a round trip.
+    /// If this node owns the only block of a commit, it saves the session a round running.
     fn owner_of(&self, facts: &Facts, block: &Wanted) -> Option<NodeId> {
         let (placement, (_, home)) = (facts.placement(block.part), block.first()?);
         let is_near =
@@ -239,7 +239,7 @@ impl Flight {
             .min_by_key(|owner| !is_near(owner))
     }
 
-    fn order(&self, facts: &Facts, job: JobId, at: Position) -> Order {
+    fn task(&self, facts: &Facts, job: JobId, at: Position) -> RelayTask {
         let events @ StoredEvents { part, slots, .. } = self.commit.events;
         let numbers = Coverage::from_iter([at.number - self.commit.start.number]);
         let block = Wanted { part, slots, numbers, offset: 0, scans: vec![Vec::new()] };
@@ -255,6 +255,11 @@ impl Flight {
             last: false,
         };
         let owner = facts.jobs[job].brief.as_ref().map_or("", |brief| brief.owner()).to_owned();
-        Order { owner, block: (!self.commit.is_skipped).then_some(block), head, number: at.number }
+        RelayTask {
+            owner,
+            block: (!self.commit.is_skipped).then_some(block),
+            head,
+            number: at.number,
+        }
     }
 }

@@ -79,7 +79,7 @@ impl StreamCoordinator for Streams {
             Event::Tick => {
                 self.count_memory(facts, out);
                 self.pages.tick(facts, out);
-                self.couriers.tick(facts.now);
+                self.relay_workers.tick(facts.now);
                 self.reads.tick(facts, out);
                 self.take_checked(facts);
                 return self.tick_ended(facts, out);
@@ -98,14 +98,14 @@ impl StreamCoordinator for Streams {
                 self.pins.share(facts, out, from, job, &wanted)
             }
             Event::Carry { origin, job, order } => {
-                self.couriers.begin(facts, out, origin, job, order)
+                self.relay_workers.begin(facts, out, origin, job, order)
             }
             Event::Referred { origin, job, referral } => {
                 self.reads.on_referred(facts, out, (origin, job), referral)
             }
             Event::Recalled(origin) => self.reads.on_recalled(out, origin),
-            Event::RelayRead(ticket, pieces) => self.couriers.on_read(out, ticket, pieces),
-            Event::RelaySent(ticket, outcome) => self.couriers.on_sent(out, ticket, &outcome),
+            Event::BlocksRead(ticket, pieces) => self.relay_workers.on_read(out, ticket, pieces),
+            Event::BatchSent(ticket, outcome) => self.relay_workers.on_sent(out, ticket, &outcome),
             Event::Restarted(peer) => self.after_restart(peer),
             Event::CountAgain => self.count_again(facts),
             Event::NotStored { from, key, reason } => self.on_not_stored(facts, from, key, reason),

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use cortado_core::coordinator::{Facts, Outbox, Relayed, StreamLog};
+use cortado_core::coordinator::{Facts, InternalRequest, Outbox, StreamLog};
 use cortado_protocol::outbox::{Fence, Position};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::{Vacuum, Vacuumed};
@@ -127,7 +127,8 @@ impl Vacuums {
         if outbox.is_some_and(|outbox| {
             outbox.status.end.is_some() && outbox.status.fence.purged < purged
         }) {
-            return out.relay(job, Relayed::Raise(Fence { purged, taken, ..Fence::default() }));
+            return out
+                .request(job, InternalRequest::Raise(Fence { purged, taken, ..Fence::default() }));
         }
         if asked.open(facts).iter().any(|node| facts.members.is_reachable(*node))
             && asked.age(facts) < PURGE_PATIENCE

@@ -18,7 +18,7 @@ pub use crate::jobs::purpose::{Follower, Origin, Purpose};
 pub use crate::jobs::registry::Jobs;
 pub use crate::jobs::slow;
 pub use crate::jobs::task::READ_STREAM;
-pub use crate::outbox::{Outbox, Relayed};
+pub use crate::outbox::{InternalRequest, Outbox};
 pub use crate::storage::ledger::Ledger;
 pub use crate::storage::ledger::index::EdgeIndex;
 pub use crate::streams::definition::DefinitionError;

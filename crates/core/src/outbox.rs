@@ -30,15 +30,15 @@ pub enum Out {
     /// Return an effect to the shell.
     Effect(Effect),
     /// Act for the coordinator of a stream, as its client would. The router does so before the input ends.
-    Relay(JobId, Box<Relayed>),
+    Internal(JobId, Box<InternalRequest>),
 }
 
-/// Set in the tickets of [`Relayed`] requests, and in none of a client.
-pub(crate) const RELAY_TICKET: u64 = 1 << 63;
+/// Set in the ticket of an [`InternalRequest`], and in none of a client.
+pub(crate) const INTERNAL_TICKET: u64 = 1 << 63;
 
-/// What the coordinator of a stream does to take commits from the catalog into the stream.
-pub enum Relayed {
-    /// Reads blocks as this caller, under a [ticket](Outbox::relay_ticket).
+/// What the coordinator of a stream asks of its own node, to take commits from the catalog into the stream.
+pub enum InternalRequest {
+    /// Reads blocks as this caller, under a [ticket](Outbox::internal_ticket).
     Read(u64, Caller, Wanted),
     /// Sends a batch as this caller, under such a ticket.
     Send(u64, Caller, BatchHeader, Bytes),
@@ -130,13 +130,13 @@ impl Outbox {
     }
 
     /// A ticket whose answer goes to the coordinator of streams.
-    pub fn relay_ticket(&mut self) -> u64 {
-        self.fresh_id() | RELAY_TICKET
+    pub fn internal_ticket(&mut self) -> u64 {
+        self.fresh_id() | INTERNAL_TICKET
     }
 
-    /// Acts for the coordinator of a stream.
-    pub fn relay(&mut self, stream: JobId, request: Relayed) {
-        self.items.push_back(Out::Relay(stream, request.into()));
+    /// Asks this node to act for the coordinator of a stream.
+    pub fn request(&mut self, stream: JobId, request: InternalRequest) {
+        self.items.push_back(Out::Internal(stream, request.into()));
     }
 
     /// Requests an effect.

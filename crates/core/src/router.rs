@@ -65,6 +65,7 @@ mod forgetting;
 #[cfg(test)]
 mod golden_tests;
 mod inspect;
+mod internal_requests;
 mod jobs;
 mod kept;
 mod members;
@@ -74,7 +75,6 @@ mod planning;
 mod queries;
 mod recovering;
 mod refilling;
-mod relaying;
 mod remapping;
 mod restore;
 mod restoring;
@@ -132,7 +132,7 @@ pub struct Core {
     /// Messages from this node to itself, or answers in place of a peer.
     local: VecDeque<(NodeId, PeerMessage, Bytes)>,
     /// The requests of the coordinator of streams to this node, and their answers.
-    relayed: VecDeque<Out>,
+    internal: VecDeque<Out>,
     /// The last version of the catalog that this coordinator was told of.
     followed: u64,
     effects: Vec<Effect>,
@@ -182,7 +182,7 @@ impl Core {
             tasks: BTreeMap::new(),
             out: Outbox::new(config.boot),
             local: VecDeque::new(),
-            relayed: VecDeque::new(),
+            internal: VecDeque::new(),
             followed: 0,
             effects: Vec::new(),
             facts: Facts::new(config),

@@ -199,7 +199,7 @@ pub fn plan_all(facts: &mut Facts, out: &mut Outbox) -> bool {
                 (task, purpose) => out.run(task, purpose),
             },
             Out::Send(to, message, tail) => out.send_with(to, message, tail),
-            Out::Relay(job, request) => out.relay(job, *request),
+            Out::Internal(job, request) => out.request(job, *request),
             Out::Effect(effect) => out.effect(effect),
         }
     }

@@ -155,10 +155,10 @@ pub enum Event<'e> {
     RowAgain { origin: Origin, job: JobId, output: TaskOutput },
     /// An attempt to deliver a row has ended.
     Delivered { job: JobId, ticket: u64, result: Result<(), NotTaken> },
-    /// The answer to a [read of blocks](crate::coordinator::Relayed::Read) with this ticket: its pieces, or why there are none.
-    RelayRead(u64, Result<Bytes, ClientError>),
-    /// What has become of the [relayed batch](crate::coordinator::Relayed::Send) with this ticket.
-    RelaySent(u64, BatchOutcome),
+    /// The answer to a [read of blocks](crate::coordinator::InternalRequest::Read) with this ticket: its pieces, or why there are none.
+    BlocksRead(u64, Result<Bytes, ClientError>),
+    /// What has become of the [batch](crate::coordinator::InternalRequest::Send) with this ticket.
+    BatchSent(u64, BatchOutcome),
 }
 
 /// What the router has to do next.

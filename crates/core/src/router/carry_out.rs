@@ -10,8 +10,8 @@ use crate::cluster::link::{Beyond, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
 use crate::jobs::purpose::Purpose;
+use crate::outbox::INTERNAL_TICKET;
 use crate::outbox::Out;
-use crate::outbox::RELAY_TICKET;
 
 impl Core {
     /// Empties the outbox, and handles what this node asks of itself, until nothing is left.
@@ -20,8 +20,8 @@ impl Core {
             self.carry_out();
             if let Some((from, message, tail)) = self.local.pop_front() {
                 self.on_message(from, message, tail);
-            } else if let Some(relayed) = self.relayed.pop_front() {
-                self.on_relayed(relayed);
+            } else if let Some(internal) = self.internal.pop_front() {
+                self.on_internal(internal);
             } else if !self.follow_outboxes() {
                 return;
             }
@@ -32,10 +32,10 @@ impl Core {
     pub(super) fn carry_out(&mut self) {
         while let Some(out) = self.out.next() {
             match out {
-                Out::Relay(..)
+                Out::Internal(..)
                 | Out::Effect(
-                    Effect::Reply(RELAY_TICKET.., ..) | Effect::BatchReply(RELAY_TICKET.., _),
-                ) => self.relayed.push_back(out),
+                    Effect::Reply(INTERNAL_TICKET.., ..) | Effect::BatchReply(INTERNAL_TICKET.., _),
+                ) => self.internal.push_back(out),
                 Out::Send(to, message, tail) => self.post(to, message, tail),
                 Out::Run(.., Purpose::Plan(key)) if !self.facts.plans.begin(key) => {}
                 Out::Run(id, task, purpose) => {

@@ -1,4 +1,4 @@
-//! A courier of commits as a client of its own node: it reads the blocks of committed events, and sends them as
+//! The coordinator of streams as a client of its own node: it reads the blocks of committed events, and sends them as
 //! batches. So they take the way of all other batches.
 
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use super::Core;
 use crate::coordinator::Event;
 use crate::effect::Effect;
 use crate::jobs::purpose::Batch;
-use crate::outbox::{Out, Relayed};
+use crate::outbox::{InternalRequest, Out};
 use crate::tables::upkeep::Duty;
 
 impl Core {
-    pub(super) fn on_relayed(&mut self, out: Out) {
+    pub(super) fn on_internal(&mut self, out: Out) {
         match out {
-            Out::Relay(job, request) => self.relay(job, *request),
+            Out::Internal(job, request) => self.on_internal_request(job, *request),
             Out::Effect(Effect::BatchReply(ticket, reply)) => {
-                self.tell_streams(Event::RelaySent(ticket, reply.outcome))
+                self.tell_streams(Event::BatchSent(ticket, reply.outcome))
             }
             Out::Effect(Effect::Reply(ticket, response, tail)) => {
                 let pieces = if let ClientResponse::Error(error) = *response {
@@ -28,22 +28,22 @@ impl Core {
                 } else {
                     Ok(tail)
                 };
-                self.tell_streams(Event::RelayRead(ticket, pieces));
+                self.tell_streams(Event::BlocksRead(ticket, pieces));
             }
             _ => {}
         }
     }
 
-    fn relay(&mut self, job: JobId, request: Relayed) {
+    fn on_internal_request(&mut self, job: JobId, request: InternalRequest) {
         match request {
-            Relayed::Read(ticket, caller, wanted) => {
+            InternalRequest::Read(ticket, caller, wanted) => {
                 self.on_block_request(ticket, caller, BlockRequest::Read(vec![wanted]))
             }
-            Relayed::Send(ticket, caller, header, payload) => {
+            InternalRequest::Send(ticket, caller, header, payload) => {
                 let batch = Batch { ticket, job, caller: Arc::new(caller), header, payload };
                 self.mapper.on_batch(&self.facts, &mut self.out, batch);
             }
-            Relayed::Raise(fence) => {
+            InternalRequest::Raise(fence) => {
                 self.keep_up(job, Duty::Change(Change::Fence(job, fence.into())))
             }
         }

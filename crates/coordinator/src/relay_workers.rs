@@ -1,11 +1,11 @@
-//! A courier reads one committed batch from the part of its statement, and sends it as a client would. Any node can do that, and the
-//! [relay](crate::relay) asks an owner of the block.
+//! A worker of the [relay](crate::relay) reads one committed batch from the part of its statement, and sends it as a
+//! client would. Any node can do that; the relay asks an owner of the block.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Origin, Outbox, Relayed};
+use cortado_core::coordinator::{Facts, InternalRequest, Origin, Outbox};
 use cortado_engine::blocks::unpack_text;
 use cortado_protocol::client::{BatchOutcome, ClientError};
 use cortado_protocol::job::BatchHeader;
@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 /// A batch without an outcome begins again after this time.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a coordinator asks of a courier. The answer is a [`BatchOutcome`], which refuses a block that can't be read.
+/// What a coordinator asks of a worker. The answer is a [`BatchOutcome`], which refuses a block that can't be read.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Order {
-    /// The stream's owner. The courier acts in that name, so that no commit reaches the blocks of others.
+pub(super) struct RelayTask {
+    /// The stream's owner. The worker acts in that name, so that no commit reaches the blocks of others.
     pub(super) owner: String,
     /// The block, unless the commit is skipped.
     pub(super) block: Option<Wanted>,
@@ -30,45 +30,49 @@ pub(super) struct Order {
     pub(super) number: u64,
 }
 
-/// An order in progress.
-struct Trip {
+/// A task in progress.
+struct Running {
     origin: Origin,
     job: JobId,
-    order: Order,
+    task: RelayTask,
     /// The pieces of its block so far.
     read: Vec<u8>,
     until: Duration,
 }
 
-/// The orders of this node, by the tickets of their requests.
+/// The tasks of this node, by the tickets of their requests.
 #[derive(Default)]
-pub(super) struct Couriers(BTreeMap<u64, Trip>);
+pub(super) struct RelayWorkers(BTreeMap<u64, Running>);
 
-impl Couriers {
-    /// Takes an encoded [`Order`].
+impl RelayWorkers {
+    /// Takes an encoded [`RelayTask`].
     pub(super) fn begin(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         origin: Origin,
         job: JobId,
-        order: &[u8],
+        task: &[u8],
     ) {
-        if let Ok(order) = frame::from_postcard(order) {
+        if let Ok(task) = frame::from_postcard(task) {
             self.read(
                 out,
-                Trip { origin, job, order, read: Vec::new(), until: facts.now + TIMEOUT },
+                Running { origin, job, task, read: Vec::new(), until: facts.now + TIMEOUT },
             );
         }
     }
 
-    fn read(&mut self, out: &mut Outbox, trip: Trip) {
-        let Some(block) = trip.order.block.clone() else {
-            return self.send(out, trip, Bytes::new());
+    fn read(&mut self, out: &mut Outbox, running: Running) {
+        let Some(block) = running.task.block.clone() else {
+            return self.send(out, running, Bytes::new());
         };
-        let (ticket, wanted) = (out.relay_ticket(), Wanted { offset: trip.read.len(), ..block });
-        out.relay(trip.job, Relayed::Read(ticket, trip.caller(Role::Client), wanted));
-        self.0.insert(ticket, trip);
+        let (ticket, wanted) =
+            (out.internal_ticket(), Wanted { offset: running.read.len(), ..block });
+        out.request(
+            running.job,
+            InternalRequest::Read(ticket, running.caller(Role::Client), wanted),
+        );
+        self.0.insert(ticket, running);
     }
 
     /// Takes a piece of a block.
@@ -78,48 +82,51 @@ impl Couriers {
         ticket: u64,
         pieces: Result<Bytes, ClientError>,
     ) {
-        let Some(mut trip) = self.0.remove(&ticket) else { return };
+        let Some(mut running) = self.0.remove(&ticket) else { return };
         let piece = pieces
             .as_ref()
             .ok()
             .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
         if let Some(Piece { bytes, is_last, .. }) = piece {
-            trip.read.extend_from_slice(&bytes);
+            running.read.extend_from_slice(&bytes);
             if !is_last {
-                return self.read(out, trip);
+                return self.read(out, running);
             }
-            if let Some(payload) = unpack_text(&std::mem::take(&mut trip.read).into()) {
-                return self.send(out, trip, payload.into());
+            if let Some(payload) = unpack_text(&std::mem::take(&mut running.read).into()) {
+                return self.send(out, running, payload.into());
             }
         }
         let why = pieces.err().unwrap_or_else(|| ClientError::bad_input("a block has no events"));
-        trip.answer(out, &BatchOutcome::Refused(why));
+        running.answer(out, &BatchOutcome::Refused(why));
     }
 
-    fn send(&mut self, out: &mut Outbox, trip: Trip, payload: Bytes) {
-        let (ticket, Order { head, number, .. }) = (out.relay_ticket(), &trip.order);
+    fn send(&mut self, out: &mut Outbox, running: Running, payload: Bytes) {
+        let (ticket, RelayTask { head, number, .. }) = (out.internal_ticket(), &running.task);
         let header =
             BatchHeader::of_events(head.clone(), *number, content_hash(&payload), 0).sparse();
-        out.relay(trip.job, Relayed::Send(ticket, trip.caller(Role::Admin), header, payload));
-        self.0.insert(ticket, trip);
+        out.request(
+            running.job,
+            InternalRequest::Send(ticket, running.caller(Role::Admin), header, payload),
+        );
+        self.0.insert(ticket, running);
     }
 
     /// Takes the outcome of a batch.
     pub(super) fn on_sent(&mut self, out: &mut Outbox, ticket: u64, outcome: &BatchOutcome) {
-        if let Some(trip) = self.0.remove(&ticket) {
-            trip.answer(out, outcome);
+        if let Some(running) = self.0.remove(&ticket) {
+            running.answer(out, outcome);
         }
     }
 
     pub(super) fn tick(&mut self, now: Duration) {
-        self.0.retain(|_, trip| now < trip.until);
+        self.0.retain(|_, running| now < running.until);
     }
 }
 
-impl Trip {
+impl Running {
     /// The stream's keeper. It reads only its own blocks, but what is committed is sent whoever owns the stream by now.
     fn caller(&self, role: Role) -> Caller {
-        Caller::new(&*self.order.owner, role)
+        Caller::new(&*self.task.owner, role)
     }
 
     fn answer(&self, out: &mut Outbox, outcome: &BatchOutcome) {
