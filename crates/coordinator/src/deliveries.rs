@@ -16,7 +16,7 @@ const AHEAD_BYTES: usize = 4 << 20;
 
 /// What keeps rows from a webhook.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Hindrance {
+pub(super) enum DeliveryError {
     #[error("paused since the restore: `cortado events resume` lets it go on")]
     Paused,
     #[error("{0} batches of rows were retired before delivery")]
@@ -66,7 +66,7 @@ pub(super) struct Delivery {
     pub(super) is_news: bool,
     pub(super) delivered: u64,
     pub(super) failed: u64,
-    pub(super) error: Option<Hindrance>,
+    pub(super) error: Option<DeliveryError>,
 }
 
 /// The deliveries of a stream.
@@ -151,7 +151,7 @@ impl Delivery {
         let sending = &mut self.rows[at];
         sending.is_over = true;
         self.failed += 1;
-        let error = self.error.as_ref().map(Hindrance::to_string).unwrap_or_default();
+        let error = self.error.as_ref().map(DeliveryError::to_string).unwrap_or_default();
         failed_row(&self.webhook, &sending.row, sending.failed, &error)
     }
 
@@ -212,7 +212,7 @@ impl Deliveries {
             delivered: delivery.delivered,
             failed: delivery.failed,
             waiting: delivery.rows.iter().filter(|sending| !sending.is_over).count() as u64,
-            error: delivery.error.as_ref().map(Hindrance::to_string),
+            error: delivery.error.as_ref().map(DeliveryError::to_string),
         };
         self.all.iter().map(status).collect()
     }

@@ -17,7 +17,7 @@ use cortado_protocol::stream::{Place, Row, StreamResponse};
 use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
 use cortado_stream::{OutputBatch, Webhook};
 
-use super::deliveries::{Deliveries, Delivery, Hindrance, Sending};
+use super::deliveries::{Deliveries, Delivery, DeliveryError, Sending};
 use super::stream::{Step, Stream};
 use super::{Streams, reading, requests};
 
@@ -124,9 +124,9 @@ impl Stream {
                 delivery.ahead.advance(past, floor, 0);
             }
             if is_paused {
-                (delivery.error, delivery.is_gone) = (Some(Hindrance::Paused), is_halted);
+                (delivery.error, delivery.is_gone) = (Some(DeliveryError::Paused), is_halted);
             } else {
-                delivery.error.take_if(|error| matches!(error, Hindrance::Paused));
+                delivery.error.take_if(|error| matches!(error, DeliveryError::Paused));
             }
             if is_halted {
                 let latest = facts.now + HALTED_PAUSE;
@@ -217,7 +217,7 @@ impl Streams {
             if gone > 0 {
                 let output = &delivery.webhook.output;
                 tracing::warn!(%job, output, gone, "batches of rows were retired before delivery");
-                delivery.error = Some(Hindrance::Retired(gone));
+                delivery.error = Some(DeliveryError::Retired(gone));
             }
             delivery.pieces.add(rows, &cursor);
             delivery.pieces.take().into_iter().for_each(|row| delivery.push(row, false));
@@ -287,7 +287,7 @@ impl Streams {
             let paused_until = facts.now + pause.unwrap_or_default().min(LONGEST_PAUSE);
             delivery.paused_until = delivery.paused_until.max(paused_until);
             if !delivery.is_gone {
-                (delivery.error, delivery.is_gone) = (Some(Hindrance::NotTaken(why)), is_gone);
+                (delivery.error, delivery.is_gone) = (Some(DeliveryError::NotTaken(why)), is_gone);
             }
             if is_last {
                 letters.push(delivery.give_up(at));

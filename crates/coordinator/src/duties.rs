@@ -122,7 +122,7 @@ impl Stream {
         }
         let mut is_unchecked = false;
         // What an output includes is read in any case.
-        let stops = self.queries.stops().chain(self.moments.stops());
+        let stops = self.queries.stops().chain(self.pinned_cuts.stops());
         let stop = stops
             .filter(|stop| {
                 stop.number

@@ -7,13 +7,13 @@ use cortado_core::coordinator::{Facts, Outbox};
 use cortado_protocol::JobId;
 
 use super::comparison::Comparison;
-use super::hosts::HostBook;
+use super::hosts::ShardHosts;
 
 /// What the coordinator of such a stream keeps.
 #[derive(Default)]
 pub(super) struct Ended {
     pub(super) comparison: Comparison,
-    pub(super) hosts: HostBook,
+    pub(super) hosts: ShardHosts,
 }
 
 /// Whether this node coordinates a stream that has ended.

@@ -33,7 +33,7 @@ pub(super) fn shards_of(missing: &[EdgeCoverage]) -> SlotSet {
 
 /// What the coordinator of one stream knows of the hosts.
 #[derive(Default)]
-pub(super) struct HostBook {
+pub(super) struct ShardHosts {
     /// The hosts that the shards should have, until the members change.
     wanted: Option<Hosts>,
     /// How many owners could not get the segments of each shard.
@@ -42,7 +42,7 @@ pub(super) struct HostBook {
     names: BTreeMap<NodeId, (Coverage, Duration)>,
 }
 
-impl HostBook {
+impl ShardHosts {
     /// The hosts that the shards should have.
     pub(super) fn wanted(&mut self, facts: &Facts, job: JobId) -> &Hosts {
         self.wanted.get_or_insert_with(|| choose(facts, job, &self.turns))

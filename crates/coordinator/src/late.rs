@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Outbox, StreamTask, Telling};
+use cortado_core::coordinator::{Facts, LateInput, Outbox, StreamTask};
 use cortado_protocol::{Coverage, JobId, Slot, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch};
 
@@ -43,7 +43,7 @@ impl Stream {
     ) {
         let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
         let (cut, until_ms) = (self.state.cut(), self.state.until_ms());
-        let telling = Box::new(Telling { plan, cut, until_ms, late, parts, part_bytes });
-        self.run_step(out, job, StreamTask::Late(telling));
+        let input = Box::new(LateInput { plan, cut, until_ms, late, parts, part_bytes });
+        self.run_step(out, job, StreamTask::Late(input));
     }
 }

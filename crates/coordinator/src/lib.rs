@@ -61,11 +61,11 @@ mod gate;
 mod gathering;
 mod hosts;
 mod late;
-mod moments;
 mod new_views;
 mod outbox;
 mod pace;
 mod pages;
+mod pinned_cuts;
 mod pins;
 mod promises;
 mod reading;
@@ -140,7 +140,7 @@ impl Streams {
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
-        stream.moments.expire(now);
+        stream.pinned_cuts.expire(now);
         stream.serve_outbox(facts, out, job);
         stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
         if let Some(manifest) = stream.state.manifest() {
@@ -389,8 +389,8 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Compiled) => {}
             TaskOutput::Stream(StreamOutput::Parts(new)) => stream.store_parts(job, *new),
             TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, *round),
-            TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
-                stream.leave_out(facts, out, job, (&touches, making));
+            TaskOutput::Stream(StreamOutput::Touched(touches, input)) => {
+                stream.leave_out(facts, out, job, (&touches, input));
             }
             TaskOutput::Mismatch(message) => {
                 tracing::error!(%job, %message, "a round is not that of its batches");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::{
-    Facts, JobLog, Making, Outbox, PublishedBatch, StreamLog, StreamTask,
+    Facts, JobLog, Outbox, PublishedBatch, RoundInput, StreamLog, StreamTask,
 };
 use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
@@ -111,8 +111,8 @@ impl Stream {
         let Round { cut, wanted, known, .. } = round;
         let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
-        let making = Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes };
-        self.make(facts, out, job, Box::new(making));
+        let input = RoundInput { plan, cut, wanted, parts, fresh, sets, known, part_bytes };
+        self.make(facts, out, job, Box::new(input));
     }
 
     /// Some windows of the round affect others that were published without the new events. They wait
@@ -122,9 +122,9 @@ impl Stream {
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
-        (touches, mut making): (&[Touch], Box<Making>),
+        (touches, mut input): (&[Touch], Box<RoundInput>),
     ) {
-        let mut keys: Vec<_> = making.wanted.windows.iter().map(|window| window.key).collect();
+        let mut keys: Vec<_> = input.wanted.windows.iter().map(|window| window.key).collect();
         let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
         let waiting = if ignores {
             BTreeSet::new()
@@ -132,17 +132,17 @@ impl Stream {
             self.state.windows.touch(&mut self.state.index, &keys, touches)
         };
         keys.retain(|key| !waiting.contains(key));
-        if keys.is_empty() && making.fresh.is_empty() {
+        if keys.is_empty() && input.fresh.is_empty() {
             self.resume_at = facts.now + ROUND_EVERY;
             return;
         }
-        making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
-        self.make(facts, out, job, making);
+        input.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
+        self.make(facts, out, job, input);
     }
 
-    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut making: Box<Making>) {
-        making.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
-        self.run_step(out, job, StreamTask::Publish(making));
+    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut input: Box<RoundInput>) {
+        input.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
+        self.run_step(out, job, StreamTask::Publish(input));
     }
 
     /// Starts the round over, after a pause.

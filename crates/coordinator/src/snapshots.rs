@@ -17,7 +17,7 @@ use super::state::State;
 use super::stream::Stream;
 use crate::events::Reads;
 use crate::free_numbers;
-use crate::moments::Moment;
+use crate::pinned_cuts::PinnedCut;
 use crate::pins::Pins;
 
 const UNCOUNTED: &str = "not all acknowledged events are counted yet: see `cortado events status`";
@@ -150,10 +150,12 @@ impl Stream {
             {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
                 let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
-                let moment = is_pinned.then(|| self.moment(manifest, &pinned));
+                let pinned_cut = is_pinned.then(|| self.pinned_cut(manifest, &pinned));
                 let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
                 let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
-                moment.into_iter().for_each(|moment| self.moments.keep(facts.now, id, moment));
+                pinned_cut
+                    .into_iter()
+                    .for_each(|pinned_cut| self.pinned_cuts.keep(facts.now, id, pinned_cut));
             }
         }
     }
@@ -179,10 +181,14 @@ impl Stream {
     }
 
     /// What [`Stream::narrow`] needs of a snapshot that was just taken.
-    fn moment(&self, manifest: Option<&Manifest>, Pinned { snapshot, cut, .. }: &Pinned) -> Moment {
+    fn pinned_cut(
+        &self,
+        manifest: Option<&Manifest>,
+        Pinned { snapshot, cut, .. }: &Pinned,
+    ) -> PinnedCut {
         let panes = manifest.into_iter().flat_map(|manifest| &manifest.panes);
         let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
-        Moment {
+        PinnedCut {
             cut: cut.clone(),
             checkpoint: self.state.checkpoint_ballot(),
             from_ms: snapshot.from_ms,
@@ -197,13 +203,13 @@ impl Stream {
         snapshot: u64,
         times: &Range<i64>,
     ) -> Option<Snapshot> {
-        let moment = self.moments.get(snapshot).filter(|moment| {
-            moment.checkpoint == self.state.checkpoint_ballot()
-                && self.state.cut().contains(&moment.cut)
+        let pinned_cut = self.pinned_cuts.get(snapshot).filter(|pinned_cut| {
+            pinned_cut.checkpoint == self.state.checkpoint_ballot()
+                && self.state.cut().contains(&pinned_cut.cut)
         })?;
-        let events = self.events_snapshot(log, &moment.cut, times, moment.from_ms);
+        let events = self.events_snapshot(log, &pinned_cut.cut, times, pinned_cut.from_ms);
         let counted = if self.plan.has_columns() {
-            moment.counted_in(&events.times)
+            pinned_cut.counted_in(&events.times)
         } else {
             self.state.index.valid_in(&events.times)
         };

@@ -41,10 +41,10 @@ use windows::Windows;
 
 use super::age::Age;
 
+pub(super) mod background;
 pub(super) mod compacting;
 mod compaction;
 pub(crate) mod epochs;
-pub(super) mod errand;
 mod hold;
 mod index;
 mod invariants;

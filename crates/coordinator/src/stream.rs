@@ -29,8 +29,8 @@ use super::round_pacer::RoundPacer;
 use super::state::State;
 use super::state::rounds::Round;
 use super::vacuum::Vacuums;
-use crate::hosts::HostBook;
-use crate::moments::Moments;
+use crate::hosts::ShardHosts;
+use crate::pinned_cuts::PinnedCuts;
 use crate::relay::Relay;
 use crate::slot_round::SlotRound;
 
@@ -75,10 +75,10 @@ pub(super) struct Stream {
     pub(super) own_checkpoint_ms: Option<i64>,
     /// The requests for snapshots.
     pub(super) queries: Queries,
-    pub(super) moments: Moments,
+    pub(super) pinned_cuts: PinnedCuts,
     pub(super) relay: Relay,
     pub(super) pace: Pace,
-    pub(super) hosts: HostBook,
+    pub(super) hosts: ShardHosts,
     /// The entries that are missing here.
     pub(super) gathering: Gathering,
     /// When rounds may begin, and how long windows wait for them.
@@ -238,10 +238,10 @@ impl Stream {
             retiring: None,
             own_checkpoint_ms: None,
             queries: Queries::default(),
-            moments: Moments::default(),
+            pinned_cuts: PinnedCuts::default(),
             relay: Relay::default(),
             pace: Pace::default(),
-            hosts: HostBook::default(),
+            hosts: ShardHosts::default(),
             set: None,
 
             deliveries: Deliveries::default(),
@@ -271,7 +271,7 @@ impl Stream {
             if let Step::Fold { slots, .. } = &mut self.step { Some(&mut **slots) } else { None };
         let of_views = self.state.views.live.iter_mut().flat_map(|live| {
             let of_fold = live.next_fold.iter_mut().map(|next| &mut next.round);
-            of_fold.chain(live.errands.iter_mut().map(|errand| &mut errand.round))
+            of_fold.chain(live.background.iter_mut().map(|task| &mut task.round))
         });
         let packing = self
             .state

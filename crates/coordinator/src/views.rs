@@ -1,6 +1,6 @@
 //! Maintains the views of a stream with columns. The coordinator plans all work on them, and the hosts of their shards do it.
 //!
-//! Folds are [pipelined](pipeline). Merges and sweeps are [errands](crate::state::errand), which run beside the folds. Only what they write
+//! Folds are [pipelined](pipeline). Merges and sweeps are [background tasks](crate::state::background), which run beside the folds. Only what they write
 //! to the coordinator's edge takes a step of the stream.
 
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use cortado_stream::{Attachment, EncodedRound, OutputBatch};
 use cortado_views::{Absorbed, Resharding};
 
 use super::reading;
-use super::state::views::{Doing, Live, NextFold, ViewsError};
+use super::state::views::{Live, NextFold, ViewStep, ViewsError};
 use super::stream::{Step, Stream};
 use crate::slot_round::SlotRound;
 use crate::stream::Phase;
@@ -29,8 +29,8 @@ mod saving;
 mod shuffling;
 mod sweeping;
 
-/// Most errands at a time: of merges, and of sweeps.
-const ERRANDS: usize = 4;
+/// Most background tasks at a time: of merges, and of sweeps.
+const BACKGROUND_TASKS: usize = 4;
 
 /// The work that needs a step of the stream.
 #[derive(Clone, Copy)]
@@ -102,7 +102,7 @@ impl Stream {
     /// No step of the views is in progress. One that has not taken effect is taken again.
     pub(super) fn end_view_step(&mut self) {
         if let Some(live) = &mut self.state.views.live {
-            live.doing = None;
+            live.step = None;
         }
     }
 
@@ -115,8 +115,8 @@ impl Stream {
         phase: Phase,
         answers: Vec<(Slot, Bytes)>,
     ) {
-        if let Some(Doing::Fold(fold)) =
-            self.state.views.live.as_mut().and_then(|live| live.doing.take())
+        if let Some(ViewStep::Fold(fold)) =
+            self.state.views.live.as_mut().and_then(|live| live.step.take())
         {
             self.with_views(facts, job, |views| views.after_phase(out, fold, phase, answers));
         }
@@ -134,7 +134,7 @@ impl Stream {
         round: Option<Box<EncodedRound>>,
         absorbed: Absorbed,
     ) {
-        let Some(Live { doing: Some(Doing::Fold(fold)), .. }) =
+        let Some(Live { step: Some(ViewStep::Fold(fold)), .. }) =
             self.state.views.live.as_deref_mut()
         else {
             return;
@@ -148,17 +148,17 @@ impl Stream {
 
     /// What a step of the views had to write is durable, so the step takes effect.
     pub(super) fn commit_view_step(&mut self, facts: &Facts, job: JobId) {
-        if let Some(doing) = self.state.views.live.as_mut().and_then(|live| live.doing.take()) {
-            if !matches!(doing, Doing::Reserve(..)) {
+        if let Some(step) = self.state.views.live.as_mut().and_then(|live| live.step.take()) {
+            if !matches!(step, ViewStep::Reserve(..)) {
                 (self.trouble, self.advanced_at) = (None, facts.now);
             }
-            self.with_views(facts, job, |views| views.commit(doing));
+            self.with_views(facts, job, |views| views.commit(step));
         }
     }
 
     /// Gives up a fold for a view that was dropped meanwhile. No slot would answer it.
     pub(super) fn give_up_dropped(&mut self, log: &StreamLog) {
-        if let (Step::Fold { .. }, Some(Live { doing: Some(Doing::Fold(fold)), .. })) =
+        if let (Step::Fold { .. }, Some(Live { step: Some(ViewStep::Fold(fold)), .. })) =
             (&self.step, self.state.views.live.as_deref())
             && fold.views.iter().any(|view| log.views.is_gone(*view))
         {
@@ -198,7 +198,7 @@ impl Maintenance<'_> {
         if self.compile(out) {
             return Ok(true);
         }
-        self.drop_errands();
+        self.drop_dead_tasks();
         if self.take_merged()? {
             return Ok(true);
         }
@@ -227,7 +227,7 @@ impl Maintenance<'_> {
                 return Ok(true);
             }
         }
-        let is_at_rest = self.live.errands.is_empty()
+        let is_at_rest = self.live.background.is_empty()
             && self.live.next_fold.is_none()
             && self.live.backoff.is_over(self.facts.now);
         if is_at_rest
@@ -290,16 +290,16 @@ impl Maintenance<'_> {
         Ok(())
     }
 
-    /// Drops the errands that have failed, and those whose merge or sweep is given up.
-    fn drop_errands(&mut self) {
-        let Live { errands, manifest, backoff, .. } = &mut *self.live;
-        errands.retain(|errand| {
-            manifest.trees.get(&errand.view).is_some_and(|tree| match errand.is_sweep {
-                true => tree.sweep.as_ref().is_some_and(|sweep| sweep.id() == errand.id),
-                false => tree.compactions.iter().any(|merge| merge.id() == errand.id),
+    /// Drops the background tasks that have failed, and those whose merge or sweep is given up.
+    fn drop_dead_tasks(&mut self) {
+        let Live { background, manifest, backoff, .. } = &mut *self.live;
+        background.retain(|task| {
+            manifest.trees.get(&task.view).is_some_and(|tree| match task.is_sweep {
+                true => tree.sweep.as_ref().is_some_and(|sweep| sweep.id() == task.id),
+                false => tree.compactions.iter().any(|merge| merge.id() == task.id),
             })
         });
-        if errands.extract_if(.., |errand| errand.round.is_broken).count() > 0 {
+        if background.extract_if(.., |task| task.round.is_broken).count() > 0 {
             backoff.fail(self.facts.now);
             self.stream.trouble.get_or_insert_with(|| {
                 "a node can't read or store its shard of a view: see `cortado nodes`".to_owned()
@@ -309,10 +309,10 @@ impl Maintenance<'_> {
 
     /// Whether there is room for a step of a view's merge or sweep with this id.
     fn may_send(&self, view: ViewId, id: u64, is_sweep: bool) -> bool {
-        let mut alike = self.live.errands.iter().filter(|errand| errand.is_sweep == is_sweep);
+        let mut alike = self.live.background.iter().filter(|task| task.is_sweep == is_sweep);
         self.live.backoff.is_over(self.facts.now)
-            && alike.clone().count() < ERRANDS
-            && alike.all(|errand| (errand.view, errand.id) != (view, id))
+            && alike.clone().count() < BACKGROUND_TASKS
+            && alike.all(|task| (task.view, task.id) != (view, id))
     }
 
     /// A round in which the hosts of some shards work on their shares.
@@ -334,35 +334,35 @@ impl Maintenance<'_> {
     /// Begins a step that writes some entries, or takes effect at once if there are none. Returns whether there are any.
     fn write(
         &mut self,
-        doing: Doing,
+        step: ViewStep,
         pattern: &OutputBatch,
         attachments: impl Iterator<Item = Attachment>,
     ) -> Result<bool, ViewsError> {
         let batches = attachments
             .map(|attachment| OutputBatch { attachment: Some(attachment), ..pattern.clone() });
         let Some(round) = EncodedRound::of_all(batches) else {
-            return self.commit(doing).map(|()| false);
+            return self.commit(step).map(|()| false);
         };
-        self.live.doing = Some(doing);
+        self.live.step = Some(step);
         self.stream.write(self.job, round);
         Ok(true)
     }
 
-    fn commit(&mut self, doing: Doing) -> Result<(), ViewsError> {
-        match doing {
-            Doing::Fold(fold) => self.commit_fold(*fold)?,
-            Doing::Reserve(view, id, storage) => self.send_merge(view, id, storage),
-            Doing::Segments(view, id, steps, first) => self.commit_merge(view, id, steps, first),
-            Doing::Sweep { view, steps, rows, name } => {
+    fn commit(&mut self, step: ViewStep) -> Result<(), ViewsError> {
+        match step {
+            ViewStep::Fold(fold) => self.commit_fold(*fold)?,
+            ViewStep::Reserve(view, id, storage) => self.send_merge(view, id, storage),
+            ViewStep::Segments(view, id, steps, first) => self.commit_merge(view, id, steps, first),
+            ViewStep::Sweep { view, steps, rows, name } => {
                 self.live.manifest.swept(view, steps, name);
                 self.commit_sweep(view, rows);
             }
-            Doing::Succeed => {}
-            Doing::Save(manifest) => (self.live.manifest, self.live.unsaved) = (*manifest, None),
-            Doing::Add(view) => {
+            ViewStep::Succeed => {}
+            ViewStep::Save(manifest) => (self.live.manifest, self.live.unsaved) = (*manifest, None),
+            ViewStep::Add(view) => {
                 self.log.views.get(view).into_iter().for_each(|view| self.add(view))
             }
-            Doing::Drop(view) => {
+            ViewStep::Drop(view) => {
                 self.live.manifest.drop_view(view, self.log.views.heir(view));
                 self.live.paces.remove(&view);
             }

@@ -32,8 +32,8 @@ pub use crate::streams::shipping::ship_answers;
 pub use crate::streams::task::compacting::{Archiving, Assembling};
 pub use crate::streams::task::views::{Absorbing, ViewTask};
 pub use crate::streams::task::{
-    Archived, Brief, LETTERS_BYTES, Making, OutputRun, Parts, PublishedBatch, Reasons, RowsWanted,
-    StreamOutput, StreamTask, Telling, Unfinished,
+    Archived, Brief, LETTERS_BYTES, LateInput, OutputRun, Parts, PublishedBatch, Reasons,
+    RoundInput, RowsWanted, StreamOutput, StreamTask, Unfinished,
 };
 pub use crate::streams::view_log::{StoredView, ViewLog};
 pub use crate::streams::vote::{Ballot, Proposal, Vote};

@@ -22,7 +22,7 @@ use crate::clients::mapper::Mapper;
 use crate::clients::pacing::Pacing;
 use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::link::Links;
-use crate::cluster::metadata_quorum::Keeping;
+use crate::cluster::metadata_quorum::MetadataQuorum;
 use crate::cluster::refill::Refill;
 use crate::cluster::remapping::Remapping;
 use crate::cluster::state_transfer::StateTransfers;
@@ -117,7 +117,7 @@ pub struct Core {
     expiry: Expiry,
     kept: KeptResults,
     state_files: StateFiles,
-    keeping: Keeping,
+    metadata_quorum: MetadataQuorum,
     refill: Refill,
     disk_statuses: DiskStatuses,
     state_transfers: StateTransfers,
@@ -172,7 +172,7 @@ impl Core {
             expiry: Expiry::default(),
             kept: KeptResults::default(),
             state_files: StateFiles::default(),
-            keeping: Keeping::default(),
+            metadata_quorum: MetadataQuorum::default(),
             refill: Refill::default(),
             disk_statuses: DiskStatuses::default(),
             state_transfers: StateTransfers::default(),
@@ -346,7 +346,7 @@ impl Core {
         self.queue.tick(&self.facts, &mut self.out);
         self.tick_crashes();
         self.tick_expiry();
-        self.keeping.tick(&self.facts, &mut self.out);
+        self.metadata_quorum.tick(&self.facts, &mut self.out);
     }
 }
 

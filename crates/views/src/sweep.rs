@@ -78,7 +78,7 @@ pub struct Swept {
 }
 
 /// What a step has made and spent so far.
-struct Harvest {
+struct StepOutput {
     rows: Vec<String>,
     digests: RunWriter,
     read: usize,
@@ -125,18 +125,18 @@ impl Sweep {
         reading: Reading<'_>,
     ) -> Result<(Vec<String>, Swept, NewSegments), TreeError> {
         let (digests, mut reached) = (RunWriter::new(None), Reached::new());
-        let mut harvest = Harvest { rows: Vec::new(), digests, read: 0, row_bytes: 0, opened: 0 };
+        let mut output = StepOutput { rows: Vec::new(), digests, read: 0, row_bytes: 0, opened: 0 };
         for (&shard, from) in &self.remaining.0 {
-            let next = self.step_in(shard, from, label, reading, &mut harvest)?;
+            let next = self.step_in(shard, from, label, reading, &mut output)?;
             let is_full = next.is_some()
-                || harvest.rows.iter().map(String::len).sum::<usize>() > 16 * reading.step_bytes;
+                || output.rows.iter().map(String::len).sum::<usize>() > 16 * reading.step_bytes;
             reached.push((shard, next));
             if is_full {
                 break;
             }
         }
-        let (digests, segments) = harvest.digests.finish()?;
-        Ok((harvest.rows, Swept { reached, digests }, segments))
+        let (digests, segments) = output.digests.finish()?;
+        Ok((output.rows, Swept { reached, digests }, segments))
     }
 
     /// Goes on in one shard while the step has room. Returns the key of the next step there.
@@ -146,7 +146,7 @@ impl Sweep {
         from: &[u8],
         label: Label<'_>,
         reading: Reading<'_>,
-        harvest: &mut Harvest,
+        output: &mut StepOutput,
     ) -> Result<Option<Vec<u8>>, TreeError> {
         let view = reading.view;
         let (before, now) = (self.since.frontiers(view), self.until.frontiers(view));
@@ -160,9 +160,9 @@ impl Sweep {
         // For each row, whether it may have changed, whether its digest is in doubt, and that digest.
         let mut known = Vec::new();
         let (mut opened, most_opened) = (0, others.len() + LOOKUP_BLOCKS);
-        while harvest.read < 8 * reading.step_bytes
-            && harvest.opened + opened < most_opened
-            && harvest.row_bytes + rows.bytes() <= reading.step_bytes
+        while output.read < 8 * reading.step_bytes
+            && output.opened + opened < most_opened
+            && output.row_bytes + rows.bytes() <= reading.step_bytes
             && scan.next(&mut group)?
         {
             let window = View::window_of(&group.key);
@@ -187,10 +187,10 @@ impl Sweep {
                 let (_, digest) = group.digest.take().unwrap_or_default();
                 known.push((is_changed || is_passed, is_doubted, digest));
             }
-            harvest.read += group.bytes();
+            output.read += group.bytes();
         }
-        harvest.opened += opened;
-        harvest.row_bytes += rows.bytes();
+        output.opened += opened;
+        output.row_bytes += rows.bytes();
         let json = match self.successor {
             Some(successor) => label.json_before(successor, view, &rows, &self.cut, now)?,
             None => label.json(view, &rows, (&self.cut, &self.marks), now)?,
@@ -203,11 +203,11 @@ impl Sweep {
         {
             let digest = digest_of(&json);
             let differs = digest != before;
-            harvest
+            output
                 .rows
                 .extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
             if differs && are_kept {
-                harvest
+                output
                     .digests
                     .push(shard, &Record { key, pane: DIGESTS, stamp, state: &digest })?;
             }

@@ -139,7 +139,7 @@ pub(super) fn replace(
     if views.all().any(|other| views.awaited(other) == Some(old.id)) {
         return Err(being_replaced().into());
     }
-    if stream.moments.keeps_views() {
+    if stream.pinned_cuts.keeps_views() {
         let message = "a snapshot is copying the view: try again when it has ended";
         return Err(ClientError::unavailable(message).into());
     }

@@ -41,15 +41,15 @@ impl Streams {
             OutboxRequest::Pause { query } => {
                 outbox::end(facts, job)
                     .into_iter()
-                    .for_each(|end| stream.moments.pause(facts.now, query, end));
+                    .for_each(|end| stream.pinned_cuts.pause(facts.now, query, end));
                 return Ok(now(ClientResponse::Accepted));
             }
             OutboxRequest::KeepViews { holder, is_over } => {
-                stream.moments.keep_views(facts.now, holder, is_over);
+                stream.pinned_cuts.keep_views(facts.now, holder, is_over);
                 return Ok(now(ClientResponse::Accepted));
             }
             OutboxRequest::Narrow { snapshot, times } => {
-                stream.moments.renew(facts.now, snapshot);
+                stream.pinned_cuts.renew(facts.now, snapshot);
                 let narrowed = stream.narrow(log.stream(), snapshot, &times);
                 self.pins.renew(facts.now, job, snapshot);
                 let response = narrowed
@@ -57,7 +57,7 @@ impl Streams {
                 return Ok(now(ClientResponse::Stream(StreamResponse::View(response))));
             }
             OutboxRequest::Pin { query, end } => {
-                stream.moments.end_pause(query);
+                stream.pinned_cuts.end_pause(query);
                 let views = log.stream().views.current().map(|view| view.id).collect();
                 (query, Scope { views, times: ALL_TIMES, kind: Kind::Pin(end) })
             }

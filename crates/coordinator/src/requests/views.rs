@@ -21,7 +21,7 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-use crate::hosts::HostBook;
+use crate::hosts::ShardHosts;
 use crate::pages::Read;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots, unmatched};
@@ -238,22 +238,22 @@ impl Streams {
             share.map(|(_, share)| share).unwrap_or_default()
         };
         // Several reads may fail at one host.
-        let unmoved = at_host(self.host_book(job).wanted(facts, job));
+        let unmoved = at_host(self.shard_hosts(job).wanted(facts, job));
         match self.all.get_mut(&job) {
             Some(stream) => stream.pass_shards_on(unmoved),
-            None => self.host_book(job).pass_on(unmoved),
+            None => self.shard_hosts(job).pass_on(unmoved),
         }
-        let book = self.host_book(job);
-        let has_moved = at_host(book.wanted(facts, job)) != shards;
-        read.fail(out, has_moved && !book.turns().have_come_round(facts, shards));
+        let known = self.shard_hosts(job);
+        let has_moved = at_host(known.wanted(facts, job)) != shards;
+        read.fail(out, has_moved && !known.turns().have_come_round(facts, shards));
     }
 
     /// The hosts for runs that are in the log.
     pub(super) fn hosts_of(&mut self, facts: &Facts, job: JobId) -> Hosts {
-        self.host_book(job).wanted(facts, job).clone()
+        self.shard_hosts(job).wanted(facts, job).clone()
     }
 
-    fn host_book(&mut self, job: JobId) -> &mut HostBook {
+    fn shard_hosts(&mut self, job: JobId) -> &mut ShardHosts {
         match self.all.get_mut(&job) {
             Some(stream) => &mut stream.hosts,
             None => &mut self.ended.entry(job).or_default().hosts,

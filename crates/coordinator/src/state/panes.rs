@@ -13,7 +13,7 @@ use cortado_stream::{Cut, StreamPlan, batch_set};
 use cortado_views::{Counts, Hosts, Manifest, Run};
 
 use super::State;
-use super::errand::Errand;
+use super::background::BackgroundTask;
 use super::index::{Published, union};
 use super::views::{Live, ViewsError};
 
@@ -158,8 +158,12 @@ impl State {
     /// The entries with the segments that the views need, and those that are reserved for more.
     pub(crate) fn segments(&self) -> impl Iterator<Item = (Edge, Coverage)> {
         let runs = self.manifest().into_iter().flat_map(Manifest::live_runs);
-        let reserved =
-            self.views.live.iter().flat_map(|live| &live.errands).filter_map(Errand::reserved);
+        let reserved = self
+            .views
+            .live
+            .iter()
+            .flat_map(|live| &live.background)
+            .filter_map(BackgroundTask::reserved);
         runs.flat_map(Run::logged).chain(reserved)
     }
 }

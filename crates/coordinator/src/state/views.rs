@@ -13,7 +13,7 @@ use cortado_views::{
     Report, Shuffle, TreeError,
 };
 
-use super::errand::{Backoff, Errand};
+use super::background::{BackgroundTask, Backoff};
 use super::sweep_pacer::SweepPacer;
 use crate::slot_round::SlotRound;
 
@@ -78,13 +78,13 @@ pub(crate) struct Live {
     pub(crate) edge: Option<Edge>,
     pub(crate) target: Target,
     /// The step in progress.
-    pub(crate) doing: Option<Doing>,
+    pub(crate) step: Option<ViewStep>,
     pub(crate) next_fold: Option<Box<NextFold>>,
     /// Whether the last fold that has ended or failed was one of a repair, or for a new view.
     pub(crate) has_just_refolded: bool,
     /// Whether a step of a repair has begun since the last step for a new view.
     pub(crate) has_passed_fill: bool,
-    pub(crate) errands: Vec<Errand>,
+    pub(crate) background: Vec<BackgroundTask>,
     pub(crate) backoff: Backoff,
     pub(crate) hosts: Hosts,
     /// Whether some shard waits for a flush, to go to another host.
@@ -151,7 +151,7 @@ pub(crate) enum Saving {
 
 /// A step of the views.
 #[derive(Debug)]
-pub(crate) enum Doing {
+pub(crate) enum ViewStep {
     Fold(Box<Fold>),
     /// Entries are reserved for a step of the merge with this id.
     Reserve(ViewId, u64, Storage),
@@ -198,11 +198,13 @@ pub(crate) struct Fold {
 impl Live {
     /// The names that hosts may have something under, and that no run has yet.
     pub(crate) fn new_names(&self) -> Vec<u64> {
-        let mut names = Vec::from_iter(self.errands.iter().filter_map(Errand::name));
+        let mut names = Vec::from_iter(self.background.iter().filter_map(BackgroundTask::name));
         names.extend(self.next_fold.iter().map(|next| next.fold.shuffle.fold));
-        match &self.doing {
-            Some(Doing::Fold(fold)) => names.extend(fold.names.iter().chain([&fold.shuffle.fold])),
-            Some(Doing::Sweep { name, .. }) => names.push(*name),
+        match &self.step {
+            Some(ViewStep::Fold(fold)) => {
+                names.extend(fold.names.iter().chain([&fold.shuffle.fold]))
+            }
+            Some(ViewStep::Sweep { name, .. }) => names.push(*name),
             _ => {}
         }
         names

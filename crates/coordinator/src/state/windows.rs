@@ -11,13 +11,13 @@ use cortado_stream::{Cut, PublishedWindow, SharedTexts, StreamPlan, WindowKey};
 use cortado_windows::{Tally, group_key};
 
 use super::index::{Published, WindowIndex};
+pub(super) use series::PublishedIn;
+use series::RoundSeries;
 use span::SpanSum;
-pub(super) use stint::PublishedIn;
-use stint::Stint;
 
 mod rounds;
+mod series;
 mod span;
-mod stint;
 mod sums;
 mod touches;
 
@@ -38,7 +38,7 @@ pub(crate) struct Windows {
     /// The windows that a round has last left out, because they affect such windows.
     waiting: BTreeSet<WindowKey>,
     /// The rounds of the edges that have a kept revision, in the order in which they were taken in.
-    stints: Vec<Stint>,
+    series: Vec<RoundSeries>,
     /// The sums over the last revisions, by span of a roll-up.
     spans: BTreeMap<WindowKey, SpanSum>,
     /// The paths of roll-ups, and the texts by which windows group.
@@ -136,7 +136,7 @@ impl Windows {
         self.revisions.retain(|key, _| plan.end_of(*key) > before_ms);
         self.touched.retain(|key, _| plan.end_of(*key) > before_ms);
         let edges = BTreeSet::from_iter(self.revisions.values().map(|last| last.place.0));
-        self.stints.retain(|stint| edges.contains(&stint.last.0));
+        self.series.retain(|series| edges.contains(&series.last.0));
         self.spans.retain(|span, _| plan.span_end(*span) > before_ms);
         self.texts.drop_unused();
     }

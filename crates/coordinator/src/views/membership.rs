@@ -12,7 +12,7 @@ use cortado_protocol::view::ViewId;
 use cortado_views::{Heritage, Stage, Tree};
 
 use super::Maintenance;
-use crate::state::views::Doing;
+use crate::state::views::ViewStep;
 use crate::stream::Step;
 
 impl Maintenance<'_> {
@@ -21,7 +21,7 @@ impl Maintenance<'_> {
         let (log, trees) = (&self.log.views, &self.live.manifest.trees);
         let dropped = trees.keys().copied().find(|view| log.is_gone(*view)).map(|view| {
             let succeeded = log.heir(view).map(|heir| JobEntry::Succeeded(heir, view));
-            (Doing::Drop(view), succeeded.unwrap_or(JobEntry::DropView(view)))
+            (ViewStep::Drop(view), succeeded.unwrap_or(JobEntry::DropView(view)))
         });
         let succession =
             || log.all().find_map(|view| self.end_of_succession(view, log.awaited(view)?));
@@ -32,16 +32,16 @@ impl Maintenance<'_> {
         let added = || {
             log.all()
                 .find(|view| !trees.contains_key(&view.id) && may_add(view))
-                .map(|view| (Doing::Add(view.id), view.entry()))
+                .map(|view| (ViewStep::Add(view.id), view.entry()))
         };
-        let Some((doing, entry)) = dropped.or_else(succession).or_else(added) else { return false };
-        self.live.doing = Some(doing);
+        let Some((step, entry)) = dropped.or_else(succession).or_else(added) else { return false };
+        self.live.step = Some(step);
         self.stream.step = Step::Record { entry: job_log_entry(self.job, &entry), sent: false };
         true
     }
 
     /// The step by which a waiting successor takes its place or is given up, if that is due.
-    fn end_of_succession(&self, view: &StoredView, old: ViewId) -> Option<(Doing, JobEntry)> {
+    fn end_of_succession(&self, view: &StoredView, old: ViewId) -> Option<(ViewStep, JobEntry)> {
         let (manifest, is_orphan) = (&self.live.manifest, self.log.views.is_gone(old));
         let tree = manifest.trees.get(&view.id);
         let is_saved = tree
@@ -52,13 +52,13 @@ impl Maintenance<'_> {
                 None => manifest.owes_sweep(old),
             };
             let waits = owes_rows || self.stream.doubts_checkpoint(self.facts, self.job);
-            return (!waits).then_some((Doing::Succeed, JobEntry::Succeeded(view.id, old)));
+            return (!waits).then_some((ViewStep::Succeed, JobEntry::Succeeded(view.id, old)));
         }
         let would_lose_rows = tree.is_none()
             && manifest.has_retired_events(old)
             && view.succession.as_ref().is_some_and(|succession| !succession.has_same_keys);
         (is_orphan || would_lose_rows || self.log.stopping)
-            .then_some((Doing::Drop(view.id), JobEntry::DropView(view.id)))
+            .then_some((ViewStep::Drop(view.id), JobEntry::DropView(view.id)))
     }
 
     /// The successor that is ready to take the place of a view, if it may end the keys of that view's rows.

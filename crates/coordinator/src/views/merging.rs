@@ -10,8 +10,8 @@ use cortado_stream::{Attachment, Cut, EncodedRound, OutputBatch};
 use cortado_views::{Address, Compaction, Merged, Run};
 
 use super::Maintenance;
-use crate::state::errand::Errand;
-use crate::state::views::{Doing, ViewsError};
+use crate::state::background::BackgroundTask;
+use crate::state::views::{ViewStep, ViewsError};
 
 impl Maintenance<'_> {
     /// Begins the merges that are due. With `flush`, runs in memory go to the log.
@@ -39,7 +39,7 @@ impl Maintenance<'_> {
         !self.live.is_ending && self.merge(out, is_awaited)
     }
 
-    /// Sends errands for some merges, the smallest first. Returns whether it begins a step, to reserve entries for one.
+    /// Begins background tasks for some merges, the smallest first. Returns whether it begins a step, to reserve entries for one.
     pub(super) fn merge(
         &mut self,
         out: &mut Outbox,
@@ -69,7 +69,7 @@ impl Maintenance<'_> {
 
     fn reserve(&mut self, view: ViewId, id: u64, count: u64) {
         let (edge, state) = (self.stream.edge, &self.stream.state);
-        self.live.doing = Some(Doing::Reserve(
+        self.live.step = Some(ViewStep::Reserve(
             view,
             id,
             Storage::Log { edge, first: state.read_of(edge), count },
@@ -91,17 +91,17 @@ impl Maintenance<'_> {
         let round = self.at_hosts(shards, |share| {
             ShardWork::Merge(view, Box::new(merge.within(share)), storage)
         });
-        let errand = Errand { view, id, is_sweep: false, storage, round };
-        errand.name().into_iter().for_each(|name| self.note_name(shards, name));
-        self.live.errands.push(errand);
+        let task = BackgroundTask { view, id, is_sweep: false, storage, round };
+        task.name().into_iter().for_each(|name| self.note_name(shards, name));
+        self.live.background.push(task);
     }
 
-    /// Takes in the finished errands of merges. Returns whether it begins a step, to write segments for the meta slot.
+    /// Takes in the finished tasks of merges. Returns whether it begins a step, to write segments for the meta slot.
     pub(super) fn take_merged(&mut self) -> Result<bool, ViewsError> {
         while let Some(at) =
-            self.live.errands.iter().position(|errand| !errand.is_sweep && errand.is_done())
+            self.live.background.iter().position(|task| !task.is_sweep && task.is_done())
         {
-            let Errand { view, id, storage, round, .. } = self.live.errands.remove(at);
+            let BackgroundTask { view, id, storage, round, .. } = self.live.background.remove(at);
             let (steps, segments): (Vec<_>, Vec<_>) =
                 round.outputs::<MergeAnswer>()?.into_iter().unzip();
             let needed = steps.iter().map(|step| step.addition.stripes()).max().unwrap_or(0);
@@ -115,11 +115,15 @@ impl Maintenance<'_> {
                 }
                 Storage::Answer => {
                     let (edge, state) = (self.stream.edge, &self.stream.state);
-                    let doing =
-                        Doing::Segments(view, id, steps, Address::Log(edge, state.read_of(edge)));
+                    let step = ViewStep::Segments(
+                        view,
+                        id,
+                        steps,
+                        Address::Log(edge, state.read_of(edge)),
+                    );
                     let pattern = OutputBatch::new(Cut::default(), state.until_ms());
                     if self.write(
-                        doing,
+                        step,
                         &pattern,
                         segments.into_iter().flatten().map(Attachment::Segment),
                     )? {

@@ -97,7 +97,7 @@ impl Stream {
             let hosts =
                 SlotSet::ALL.iter().filter_map(|shard| Some((shard, host_of(shard)?.0))).collect();
             if live.hosts != hosts {
-                (live.hosts, live.errands) = (hosts, Vec::new());
+                (live.hosts, live.background) = (hosts, Vec::new());
                 live.manifest.drop_branch();
                 for tree in live.manifest.trees.values_mut() {
                     if !stay.contains_all(resident_shards(

@@ -11,7 +11,7 @@ use cortado_stream::{Attachment, OutputBatch};
 use cortado_views::{Compaction, Manifest, Run};
 
 use super::Maintenance;
-use crate::state::views::{Doing, Live, Saving};
+use crate::state::views::{Live, Saving, ViewStep};
 use crate::stream::Stream;
 
 /// Most time for which a change is in no manifest.
@@ -98,7 +98,7 @@ fn is_flush(merge: &Compaction) -> bool {
 fn attach(live: &mut Live, mut manifest: Manifest, checkpoint_ms: Option<i64>) -> Attachment {
     manifest.mark();
     let attachment = Attachment::Manifest { checkpoint_ms, manifest: manifest.pack() };
-    live.doing = Some(Doing::Save(Box::new(manifest)));
+    live.step = Some(ViewStep::Save(Box::new(manifest)));
     attachment
 }
 

@@ -13,7 +13,7 @@ use cortado_views::{DISPLACED, FoldRequest, KeysByView, Scope, Shuffle, join_key
 
 use super::Maintenance;
 use crate::slot_round::SlotRound;
-use crate::state::views::{Doing, Fold, ViewsError};
+use crate::state::views::{Fold, ViewStep, ViewsError};
 use crate::stream::{Folded, Phase, Step};
 
 impl Maintenance<'_> {
@@ -50,7 +50,7 @@ impl Maintenance<'_> {
     }
 
     pub(super) fn begin_phase(&mut self, fold: Box<Fold>, phase: Phase, round: SlotRound) {
-        self.live.doing = Some(Doing::Fold(fold));
+        self.live.step = Some(ViewStep::Fold(fold));
         self.stream.step = Step::Fold { slots: Box::new(round), then: Folded::Views(phase) };
     }
 
@@ -165,7 +165,7 @@ impl Maintenance<'_> {
             told: state.views.told.clone(),
             pattern: OutputBatch::new(fold.cut.clone(), state.until_ms()),
         };
-        self.live.doing = Some(Doing::Fold(fold));
+        self.live.step = Some(ViewStep::Fold(fold));
         self.stream.run_on_views(out, self.job, ViewTask::Absorb(task));
     }
 }

@@ -12,8 +12,8 @@ use cortado_stream::{Attachment, OutputBatch, PackedRows};
 use cortado_views::{Manifest, Progress, Remaining, Tree};
 
 use super::{Maintenance, query};
-use crate::state::errand::Errand;
-use crate::state::views::{Doing, Live, ViewsError};
+use crate::state::background::BackgroundTask;
+use crate::state::views::{Live, ViewStep, ViewsError};
 
 /// A row that a successor would publish again counts like so many bytes of events.
 const ROW_BYTES: u64 = 256;
@@ -93,7 +93,7 @@ impl Maintenance<'_> {
         }
     }
 
-    /// Sends errands for the sweeps that have waited longest.
+    /// Begins background tasks for the sweeps that have waited longest.
     pub(super) fn sweep(&mut self, out: &mut Outbox) {
         loop {
             let sweeps = self
@@ -111,7 +111,7 @@ impl Maintenance<'_> {
                 ShardWork::Sweep(view, Box::new(sweep.within(share)), name)
             });
             self.note_name(shards, name);
-            self.live.errands.push(Errand {
+            self.live.background.push(BackgroundTask {
                 view,
                 id,
                 is_sweep: true,
@@ -130,10 +130,10 @@ impl Maintenance<'_> {
             return Ok(false);
         };
         while let Some(at) =
-            self.live.errands.iter().position(|errand| errand.is_sweep && errand.is_done())
+            self.live.background.iter().position(|task| task.is_sweep && task.is_done())
         {
-            let errand = self.live.errands.remove(at);
-            if self.write_rows(&errand, oldest_ms)? {
+            let task = self.live.background.remove(at);
+            if self.write_rows(&task, oldest_ms)? {
                 return Ok(true);
             }
             self.sweep(out);
@@ -141,16 +141,16 @@ impl Maintenance<'_> {
         Ok(false)
     }
 
-    fn write_rows(&mut self, errand: &Errand, oldest_ms: i64) -> Result<bool, ViewsError> {
-        let (view, views) = (errand.view, &self.log.views);
+    fn write_rows(&mut self, task: &BackgroundTask, oldest_ms: i64) -> Result<bool, ViewsError> {
+        let (view, views) = (task.view, &self.log.views);
         let sweep = self
             .live
             .manifest
             .trees
             .get(&view)
             .and_then(|tree| tree.sweep.as_ref())
-            .filter(|sweep| sweep.id() == errand.id);
-        let (Some(sweep), Some(own), Some(name)) = (sweep, views.get(view), errand.name()) else {
+            .filter(|sweep| sweep.id() == task.id);
+        let (Some(sweep), Some(own), Some(name)) = (sweep, views.get(view), task.name()) else {
             return Ok(false);
         };
         // Readers take only the rows of the view that has the name. They may read a farewell before or after the switch.
@@ -162,7 +162,7 @@ impl Maintenance<'_> {
             oldest_ms,
             ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
         };
-        let answers: Vec<SweepAnswer> = errand.round.outputs()?;
+        let answers: Vec<SweepAnswer> = task.round.outputs()?;
         let entries = pieces_of(&answers)?.into_iter().flat_map(|rows| {
             [own].into_iter().chain(heir).map(move |view| Attachment::Rows {
                 view: view.rows_of,
@@ -172,7 +172,7 @@ impl Maintenance<'_> {
         });
         let rows = answers.iter().map(|answer| answer.rows).sum();
         let steps = answers.into_iter().map(|answer| answer.swept).collect();
-        self.write(Doing::Sweep { view, steps, rows, name }, &pattern, entries)
+        self.write(ViewStep::Sweep { view, steps, rows, name }, &pattern, entries)
     }
 
     pub(super) fn commit_sweep(&mut self, view: ViewId, rows: u64) {

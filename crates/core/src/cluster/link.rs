@@ -65,7 +65,7 @@ pub(crate) struct Links {
 
 /// What happens to a message that does not fit in the window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Beyond {
+pub(crate) enum Overflow {
     /// It is queued all the same: it is short, or something waits for it.
     Queue,
     /// It waits for room, unless too much waits already.
@@ -77,7 +77,7 @@ pub(crate) enum Beyond {
     Drop,
 }
 
-impl Beyond {
+impl Overflow {
     pub(crate) fn of(message: &PeerMessage) -> Self {
         match message {
             PeerMessage::Store | PeerMessage::Moved => Self::Drop,
@@ -143,17 +143,18 @@ impl Links {
         peer: NodeId,
         message: PeerMessage,
         tail: &Bytes,
-        beyond: Beyond,
+        overflow: Overflow,
     ) -> Pushed {
-        match beyond {
-            Beyond::Queue => {}
-            Beyond::Drop if self.room(peer).take(tail.len()) => {}
-            Beyond::Drop => return Pushed::Dropped,
-            Beyond::Wait | Beyond::WaitAlways => {
+        match overflow {
+            Overflow::Queue => {}
+            Overflow::Drop if self.room(peer).take(tail.len()) => {}
+            Overflow::Drop => return Pushed::Dropped,
+            Overflow::Wait | Overflow::WaitAlways => {
                 let fits = self.room_of_waiting(peer).take(tail.len());
                 let link = self.outbound.entry(peer).or_default();
                 if !fits || !link.later.is_empty() {
-                    if beyond == Beyond::WaitAlways || link.later_bytes + tail.len() <= self.waiting
+                    if overflow == Overflow::WaitAlways
+                        || link.later_bytes + tail.len() <= self.waiting
                     {
                         link.later_bytes += tail.len();
                         link.later.push_back((message, tail.clone()));
@@ -372,12 +373,12 @@ mod tests {
     }
 
     /// Sends a message to `b`.
-    fn push(links: &mut Links, message: PeerMessage, tail: &[u8], beyond: Beyond) -> Pushed {
-        links.push(node("b"), message, &Bytes::copy_from_slice(tail), beyond)
+    fn push(links: &mut Links, message: PeerMessage, tail: &[u8], overflow: Overflow) -> Pushed {
+        links.push(node("b"), message, &Bytes::copy_from_slice(tail), overflow)
     }
 
     fn store(links: &mut Links, tail: &[u8]) -> Pushed {
-        push(links, PeerMessage::Store, tail, Beyond::Drop)
+        push(links, PeerMessage::Store, tail, Overflow::Drop)
     }
 
     fn hello(boot: u64, log: u128, seq: u64) -> Hello {
@@ -453,10 +454,10 @@ mod tests {
         let message = "x".repeat(cortado_protocol::limits::HEAD_BYTES);
         let failed =
             PeerMessage::WorkFailed { job: cortado_protocol::JobId(1), attempt: 1, message };
-        let pushed = push(&mut links, failed.clone(), b"", Beyond::Queue);
+        let pushed = push(&mut links, failed.clone(), b"", Overflow::Queue);
         assert_eq!(pushed, Pushed::TooLarge(Box::new(failed)));
         assert!(matches!(
-            push(&mut links, PeerMessage::Ping, b"", Beyond::Queue),
+            push(&mut links, PeerMessage::Ping, b"", Overflow::Queue),
             Pushed::Write(_)
         ));
         assert_eq!(links.resume(peer), 0);
@@ -468,7 +469,7 @@ mod tests {
     fn what_a_peer_calls_misbehaviour_twice_is_not_sent_a_third_time() {
         let mut links = links();
         let peer = node("b");
-        push(&mut links, PeerMessage::Ping, b"", Beyond::Queue);
+        push(&mut links, PeerMessage::Ping, b"", Overflow::Queue);
         store(&mut links, b"bad");
         store(&mut links, b"good");
         links.up(peer, 0);
@@ -499,7 +500,7 @@ mod tests {
             assert_eq!(store(&mut links, &big), Pushed::Waits);
         }
         assert_eq!(store(&mut links, &big), Pushed::Dropped);
-        assert_eq!(push(&mut links, PeerMessage::Store, b"x", Beyond::Queue), Pushed::Waits);
+        assert_eq!(push(&mut links, PeerMessage::Store, b"x", Overflow::Queue), Pushed::Waits);
     }
 
     /// A part of an output.
@@ -516,7 +517,7 @@ mod tests {
         let piece = vec![0; WINDOW / 8];
         let mut written = Vec::new();
         for part in 0..20 {
-            match push(&mut links, output(part), &piece, Beyond::Wait) {
+            match push(&mut links, output(part), &piece, Overflow::Wait) {
                 Pushed::Write(frame) => written.push(frame),
                 other => assert_eq!(other, Pushed::Waits),
             }
@@ -543,10 +544,10 @@ mod tests {
         let mut links = links();
         let piece = vec![0; WINDOW];
         for part in 0..5 {
-            assert_eq!(push(&mut links, output(part), &piece, Beyond::Wait), Pushed::Waits);
+            assert_eq!(push(&mut links, output(part), &piece, Overflow::Wait), Pushed::Waits);
         }
         assert_eq!(links.losses(node("b")), 0);
-        assert_eq!(push(&mut links, output(5), &piece, Beyond::Wait), Pushed::Waits);
+        assert_eq!(push(&mut links, output(5), &piece, Overflow::Wait), Pushed::Waits);
         assert_eq!(links.losses(node("b")), 1);
         assert_eq!(links.up(node("b"), 0).0.len(), 1, "only the last one is left");
     }

@@ -1,4 +1,4 @@
-//! Keeping: answers a client once enough members have written a fact to disk. Owns the clients that wait
+//! Answers a client once enough members have written a fact to disk. Owns the clients that wait
 //! for that. The router calls it.
 //!
 //! Batches are in the log, and are acknowledged with `min_copies` copies. Some facts are in files beside the
@@ -30,7 +30,7 @@ pub(crate) enum Waiting {
 }
 
 /// A fact that members are writing down.
-struct Kept {
+struct PendingFact {
     clients: Vec<Waiting>,
     since: Duration,
     /// The members that have it on disk, each with the log in the same folder. A member that has lost
@@ -38,7 +38,7 @@ struct Kept {
     on_disk: BTreeMap<NodeId, Option<LogId>>,
 }
 
-impl Kept {
+impl PendingFact {
     fn holders(&self, facts: &Facts) -> Vec<NodeId> {
         let holds = |(node, log): &(&NodeId, &Option<LogId>)| {
             facts.peers.log_of(**node) == **log && !facts.roster.is_excluded(**node)
@@ -49,11 +49,11 @@ impl Kept {
 
 /// The clients that wait until enough members have written a fact down.
 #[derive(Default)]
-pub(crate) struct Keeping {
-    facts: BTreeMap<u64, Kept>,
+pub(crate) struct MetadataQuorum {
+    facts: BTreeMap<u64, PendingFact>,
 }
 
-impl Keeping {
+impl MetadataQuorum {
     /// Sends a fact to all members. The clients are answered once enough members have written it
     /// down.
     pub(crate) fn keep(
@@ -64,19 +64,19 @@ impl Keeping {
         clients: Vec<Waiting>,
     ) {
         let number = out.fresh_id();
-        let kept = Kept { clients, since: facts.now, on_disk: BTreeMap::new() };
-        self.facts.insert(number, kept);
+        let pending = PendingFact { clients, since: facts.now, on_disk: BTreeMap::new() };
+        self.facts.insert(number, pending);
         let members = facts.others().chain([facts.config.node]);
         out.send_to_all(members, &PeerMessage::Keep { number, fact: Box::new(fact) });
     }
 
     /// A member has the fact with this number on disk.
     pub(crate) fn on_kept(&mut self, facts: &Facts, out: &mut Outbox, from: NodeId, number: u64) {
-        let Some(kept) = self.facts.get_mut(&number) else { return };
-        kept.on_disk.insert(from, facts.peers.log_of(from));
+        let Some(pending) = self.facts.get_mut(&number) else { return };
+        pending.on_disk.insert(from, facts.peers.log_of(from));
         if facts.map.suffice_among(
             facts.roster.size(),
-            kept.holders(facts),
+            pending.holders(facts),
             facts.first_min_copies(),
         ) {
             self.answer(out, number, &ClientResponse::Accepted);
@@ -85,10 +85,10 @@ impl Keeping {
 
     /// Answers clients that have waited for too long: they have to repeat the request.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
-        let late = |kept: &Kept| facts.now >= kept.since + PATIENCE;
-        let late = self.facts.iter().filter(|(_, kept)| late(kept));
+        let late = |pending: &PendingFact| facts.now >= pending.since + PATIENCE;
+        let late = self.facts.iter().filter(|(_, pending)| late(pending));
         let late: Vec<_> =
-            late.map(|(number, kept)| (*number, kept.holders(facts).len())).collect();
+            late.map(|(number, pending)| (*number, pending.holders(facts).len())).collect();
         for (number, copies) in late {
             let wanted = wanted(facts);
             let message = format!(
@@ -100,8 +100,8 @@ impl Keeping {
     }
 
     fn answer(&mut self, out: &mut Outbox, number: u64, response: &ClientResponse) {
-        let Some(kept) = self.facts.remove(&number) else { return };
-        for client in kept.clients {
+        let Some(pending) = self.facts.remove(&number) else { return };
+        for client in pending.clients {
             match client {
                 Waiting::Here(ticket) => out.reply(ticket, response.clone()),
                 Waiting::There(origin) => out.answer(origin, response.clone(), Bytes::new()),
@@ -141,15 +141,15 @@ mod tests {
         let (mut facts, mut out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
         facts.roster.see(Duration::ZERO, &facts.members.clone(), 0);
         facts.peers.identify(&hello("b", 1));
-        let mut keeping = Keeping::default();
+        let mut metadata_quorum = MetadataQuorum::default();
         let fact = Fact::Access(facts.access.clone());
-        keeping.keep(&facts, &mut out, fact, vec![Waiting::Here(7)]);
-        let number = *keeping.facts.keys().next().unwrap();
-        keeping.on_kept(&facts, &mut out, node("b"), number);
+        metadata_quorum.keep(&facts, &mut out, fact, vec![Waiting::Here(7)]);
+        let number = *metadata_quorum.facts.keys().next().unwrap();
+        metadata_quorum.on_kept(&facts, &mut out, node("b"), number);
         happens(&mut facts);
-        keeping.on_kept(&facts, &mut out, facts.config.node, number);
+        metadata_quorum.on_kept(&facts, &mut out, facts.config.node, number);
         facts.now += PATIENCE;
-        keeping.tick(&facts, &mut out);
+        metadata_quorum.tick(&facts, &mut out);
         let told = std::iter::from_fn(|| out.next()).find_map(|out| match out {
             Out::Effect(Effect::Reply(7, response, _)) => Some(format!("{response:?}")),
             _ => None,

@@ -183,7 +183,7 @@ mod tests {
     use cortado_protocol::peer::PeerMessage;
 
     use super::*;
-    use crate::cluster::link::{Beyond, Links};
+    use crate::cluster::link::{Links, Overflow};
     use crate::testing::{hello, node};
 
     fn ms(milliseconds: u64) -> Duration {
@@ -224,7 +224,7 @@ mod tests {
         for at in (from..to).step_by(500) {
             let looked = reach.look(ms(at), node("a"), &members(&ALL), |node| wires.link(node));
             for peer in looked.ping {
-                wires.links.push(peer, PeerMessage::Ping, &Bytes::new(), Beyond::Queue);
+                wires.links.push(peer, PeerMessage::Ping, &Bytes::new(), Overflow::Queue);
             }
             for name in ["b", "c", "d", "e"].iter().filter(|name| !silent.contains(name)) {
                 wires.links.acked(node(name), u64::MAX);

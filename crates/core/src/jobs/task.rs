@@ -242,8 +242,8 @@ impl Task {
     #[must_use]
     pub fn is_short(&self) -> bool {
         match self {
-            Self::Stream(_, StreamTask::Publish(making)) => {
-                making.parts.iter().map(|(_, part)| part.len()).sum::<usize>() < LONG_ROUND_BYTES
+            Self::Stream(_, StreamTask::Publish(input)) => {
+                input.parts.iter().map(|(_, part)| part.len()).sum::<usize>() < LONG_ROUND_BYTES
             }
             Self::Stage { .. }
             | Self::End(..)

@@ -6,7 +6,7 @@ use cortado_protocol::peer::{PeerMessage, ShardMessage};
 
 use super::Core;
 use crate::clients::views;
-use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::link::{Overflow, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
 use crate::jobs::purpose::Purpose;
@@ -70,8 +70,8 @@ impl Core {
     }
 
     fn push(&mut self, to: NodeId, message: PeerMessage, tail: &Bytes) {
-        let beyond = self.beyond(&message);
-        match self.links.push(to, message, tail, beyond) {
+        let overflow = self.overflow(&message);
+        match self.links.push(to, message, tail, overflow) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}
             Pushed::Dropped => self.handoff.offer_to(&self.facts, to),
@@ -83,15 +83,15 @@ impl Core {
     }
 
     /// What becomes of a message if its link is full. The outputs of a stream's round may be of any size.
-    fn beyond(&self, message: &PeerMessage) -> Beyond {
+    fn overflow(&self, message: &PeerMessage) -> Overflow {
         match message {
             PeerMessage::Output { job, .. } if self.facts.is_running_stream(*job) => {
-                Beyond::WaitAlways
+                Overflow::WaitAlways
             }
             PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Partials { .. }) => {
-                Beyond::WaitAlways
+                Overflow::WaitAlways
             }
-            _ => Beyond::of(message),
+            _ => Overflow::of(message),
         }
     }
 

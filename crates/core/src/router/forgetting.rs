@@ -156,7 +156,7 @@ impl Core {
 
     /// Sends a fact to all members. These clients are answered once enough members have it on disk.
     pub(super) fn keep(&mut self, fact: Fact, clients: Vec<Waiting>) {
-        self.keeping.keep(&self.facts, &mut self.out, fact, clients);
+        self.metadata_quorum.keep(&self.facts, &mut self.out, fact, clients);
     }
 
     /// Answers these clients once enough members have the proof of the job's deletion on disk.

@@ -10,7 +10,7 @@ use cortado_protocol::version::Terms;
 
 use super::Core;
 use crate::clients::views;
-use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::link::{Overflow, Pushed};
 use crate::cluster::metadata_quorum::Waiting;
 use crate::cluster::peers::IdentityChange;
 use crate::cluster::placement::Members;
@@ -53,7 +53,7 @@ impl Core {
         let (now, me) = (self.facts.now, self.facts.config.node);
         let looked = self.facts.reach.look(now, me, &self.facts.told, link);
         for peer in looked.ping {
-            let ping = self.links.push(peer, PeerMessage::Ping, &Bytes::new(), Beyond::Queue);
+            let ping = self.links.push(peer, PeerMessage::Ping, &Bytes::new(), Overflow::Queue);
             if let Pushed::Write(frame) = ping {
                 self.out.effect(Effect::Send(peer, frame));
             }

@@ -86,7 +86,7 @@ impl Core {
 
     /// A member has a fact on disk, for which a client, a refill, a drain or the next map waits.
     pub(super) fn on_kept(&mut self, from: NodeId, number: u64) {
-        self.keeping.on_kept(&self.facts, &mut self.out, from, number);
+        self.metadata_quorum.on_kept(&self.facts, &mut self.out, from, number);
         self.state_transfers.on_kept(&self.facts, &mut self.out, from, number);
         self.map_transfers.on_kept(&self.facts, &mut self.out, from, number);
         if self.refill.waiting().any(|member| member == from) {

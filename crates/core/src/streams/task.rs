@@ -30,7 +30,7 @@ pub(crate) mod views;
 pub use archived::Archived;
 pub use outputs::{OutputRun, RowsWanted};
 pub use parts::Parts;
-pub use values::{Brief, Making, PublishedBatch, Reasons, StreamOutput, Unfinished};
+pub use values::{Brief, PublishedBatch, Reasons, RoundInput, StreamOutput, Unfinished};
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
 pub const LETTERS_BYTES: u64 = 8 << 20;
@@ -51,9 +51,9 @@ pub enum StreamTask {
     /// Make a part of rows.
     Archive(Box<compacting::Archiving>),
     /// Make the rows of a round.
-    Publish(Box<Making>),
+    Publish(Box<RoundInput>),
     /// Make the rows of events that came too late.
-    Late(Box<Telling>),
+    Late(Box<LateInput>),
     /// Work on views.
     Views(Box<views::ViewTask>),
     /// Read the rows of an output for a reader.
@@ -84,7 +84,7 @@ pub enum StreamTask {
 
 /// The input for the rows of events that came too late.
 #[derive(Debug)]
-pub struct Telling {
+pub struct LateInput {
     /// The stream.
     pub plan: Arc<StreamPlan>,
     /// The batches that were read.
@@ -115,9 +115,9 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Archive(archiving) => {
             archiving.run(records).map(Box::new).map(StreamOutput::Parts)
         }
-        StreamTask::Publish(making) => round(making, records),
+        StreamTask::Publish(input) => round(input, records),
         StreamTask::Views(task) => views::execute(*task, records),
-        StreamTask::Late(telling) => late(*telling),
+        StreamTask::Late(input) => late(*input),
         StreamTask::Cut(located) => {
             Ok(StreamOutput::Cut(parts::read(&located, records)?.batch.cut))
         }
@@ -133,21 +133,21 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
     }
 }
 
-fn round(making: Box<Making>, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes } = &*making;
+fn round(input: Box<RoundInput>, records: &dyn Records) -> Result<StreamOutput, Stop> {
+    let RoundInput { plan, cut, wanted, parts, fresh, sets, known, part_bytes } = &*input;
     let (fresh, part_bytes) = (read_fresh(fresh, sets, records)?, *part_bytes);
     let made = publish(plan, cut, wanted, parts, (&fresh, known));
     match made.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))? {
-        Made::Touched(touches) => Ok(StreamOutput::Touched(touches, making)),
+        Made::Touched(touches) => Ok(StreamOutput::Touched(touches, input)),
         Made::Batch(batch) => {
-            drop((making, fresh));
+            drop((input, fresh));
             Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
         }
     }
 }
 
-fn late(telling: Telling) -> Result<StreamOutput, Stop> {
-    let Telling { plan, cut, until_ms, late, parts, part_bytes } = telling;
+fn late(input: LateInput) -> Result<StreamOutput, Stop> {
+    let LateInput { plan, cut, until_ms, late, parts, part_bytes } = input;
     let rows = late_rows(&plan, &cut, &late, &parts);
     let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
     let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();

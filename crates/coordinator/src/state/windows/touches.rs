@@ -7,8 +7,8 @@ use std::sync::Arc;
 use cortado_stream::{Cut, WindowKey};
 use cortado_windows::Touch;
 
+use super::series::RoundSeries;
 use super::span::has_read;
-use super::stint::Stint;
 use super::{PublishedIn, Windows};
 use crate::state::index::WindowIndex;
 
@@ -56,15 +56,15 @@ impl Windows {
             return;
         }
         let (edge, mut unseen) = (round.place.0, Vec::new());
-        let others = || self.stints.iter().filter(|stint| stint.last.0 != edge);
-        for Stint { outputs, cuts: (_, cut), .. } in others() {
+        let others = || self.series.iter().filter(|series| series.last.0 != edge);
+        for RoundSeries { outputs, cuts: (_, cut), .. } in others() {
             if !has_read(outputs, round.place) && !round.cut.contains(cut) {
                 unseen.extend(keys.iter().map(|key| (*key, Arc::clone(cut))));
             }
         }
         // The windows are many, and coordinators seldom rivals.
-        let is_rival = |stint: &Stint| {
-            !has_read(&round.outputs, stint.last) && !stint.cuts.0.contains(&round.cut)
+        let is_rival = |series: &RoundSeries| {
+            !has_read(&round.outputs, series.last) && !series.cuts.0.contains(&round.cut)
         };
         if others().any(is_rival) {
             let unread = self.revisions.iter().filter(|(_, revision)| {
@@ -78,13 +78,13 @@ impl Windows {
             }
         }
         let cut = || Arc::clone(&round.cut);
-        match self.stints.iter_mut().rfind(|stint| stint.last.0 == edge) {
-            Some(stint) if stint.goes_on_with(round) => {
-                (stint.last, stint.cuts.1) = (round.place, cut())
+        match self.series.iter_mut().rfind(|series| series.last.0 == edge) {
+            Some(series) if series.goes_on_with(round) => {
+                (series.last, series.cuts.1) = (round.place, cut())
             }
             _ => {
                 let outputs = Arc::clone(&round.outputs);
-                self.stints.push(Stint { last: round.place, outputs, cuts: (cut(), cut()) });
+                self.series.push(RoundSeries { last: round.place, outputs, cuts: (cut(), cut()) });
             }
         }
     }

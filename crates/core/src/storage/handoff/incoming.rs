@@ -24,13 +24,13 @@ const SLOW_FETCH: Duration = Duration::from_millis(250);
 
 /// Fetches from one holder that share a limit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Lane {
+struct FetchClass {
     from: NodeId,
     /// Whether they are of batches, of long results or of long parts. The others are short, and there may be thousands.
     bulk: bool,
 }
 
-impl Lane {
+impl FetchClass {
     fn of(from: NodeId, job: JobId, wanted: &[EdgeCoverage]) -> Self {
         let is_bulk = |part: &EdgeCoverage| match part.edge {
             Edge::JOB => false,
@@ -54,10 +54,10 @@ struct Offered {
     pages: VecDeque<Vec<EdgeCoverage>>,
 }
 
-/// One page of an offer, and the lane in which it is fetched.
+/// One page of an offer, and the class of its fetch.
 struct Page {
     job: JobId,
-    lane: Lane,
+    class: FetchClass,
 
     /// The round of the offer.
     offer: u64,
@@ -80,8 +80,8 @@ pub(super) struct Incoming {
     offers: BTreeMap<JobId, BTreeMap<NodeId, Offered>>,
     /// One fetch for each job at most, so that several holders do not send the same.
     active: BTreeMap<JobId, Fetching>,
-    /// Jobs that found a lane full.
-    waiting: BTreeMap<Lane, BTreeSet<JobId>>,
+    /// Jobs that found a class full.
+    waiting: BTreeMap<FetchClass, BTreeSet<JobId>>,
     give_way_until: Duration,
 }
 
@@ -122,7 +122,7 @@ impl Incoming {
             offers.retain(|node, _| !gone(*node));
             !offers.is_empty()
         });
-        self.active.retain(|_, active| !gone(active.page.lane.from));
+        self.active.retain(|_, active| !gone(active.page.class.from));
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
@@ -130,11 +130,11 @@ impl Incoming {
         self.active.remove(&job);
     }
 
-    /// Gives up fetches that were not answered in time, and fills the lanes.
+    /// Gives up fetches that were not answered in time, and fills the classes.
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let late =
             self.active.extract_if(.., |_, active| facts.now >= active.since + FETCH_PATIENCE);
-        let late: Vec<_> = late.map(|(job, active)| (job, active.page.lane.from)).collect();
+        let late: Vec<_> = late.map(|(job, active)| (job, active.page.class.from)).collect();
         self.fill(facts, out);
         for (job, silent) in late {
             // Another holder is asked next. This one offers again.
@@ -143,15 +143,15 @@ impl Incoming {
         }
     }
 
-    fn has_room(&self, now: Duration, lane: Lane) -> bool {
-        let flows = |active: &Fetching| active.page.lane.bulk && now < active.since + SLOW_FETCH;
-        if lane.bulk && now < self.give_way_until && self.active.values().any(flows) {
+    fn has_room(&self, now: Duration, class: FetchClass) -> bool {
+        let flows = |active: &Fetching| active.page.class.bulk && now < active.since + SLOW_FETCH;
+        if class.bulk && now < self.give_way_until && self.active.values().any(flows) {
             return false;
         }
-        self.active.values().filter(|active| active.page.lane == lane).count() < lane.width()
+        self.active.values().filter(|active| active.page.class == class).count() < class.width()
     }
 
-    /// Gives the room in the lanes to jobs that wait for it, the oldest job first.
+    /// Gives the room in the classes to jobs that wait for it, the oldest job first.
     fn fill(&mut self, facts: &Facts, out: &mut Outbox) {
         while let Some(job) = self.next_waiting(facts.now) {
             self.fetch_offered(facts, out, job);
@@ -160,12 +160,12 @@ impl Incoming {
 
     fn next_waiting(&mut self, now: Duration) -> Option<JobId> {
         self.waiting.retain(|_, jobs| !jobs.is_empty());
-        let free = self.waiting.iter().filter(|(lane, _)| self.has_room(now, **lane));
-        let (&lane, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
-        self.waiting.get_mut(&lane)?.pop_first()
+        let free = self.waiting.iter().filter(|(class, _)| self.has_room(now, **class));
+        let (&class, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
+        self.waiting.get_mut(&class)?.pop_first()
     }
 
-    /// Fetches what is still missing of a job from the first holder whose lane has room.
+    /// Fetches what is still missing of a job from the first holder whose class has room.
     fn fetch_offered(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let Some(mut offers) = self.offers.remove(&job) else { return };
         for (from, offered) in &mut offers {
@@ -178,13 +178,13 @@ impl Incoming {
                     say_have(facts, out, *from, job, offered.round, &page, false);
                     continue;
                 }
-                let lane = Lane::of(*from, job, &wanted);
-                if !self.has_room(facts.now, lane) {
+                let class = FetchClass::of(*from, job, &wanted);
+                if !self.has_room(facts.now, class) {
                     offered.pages.push_front(page);
-                    self.waiting.entry(lane).or_default().insert(job);
+                    self.waiting.entry(class).or_default().insert(job);
                     break;
                 }
-                let page = Page { job, lane, offer: offered.round, parts: page };
+                let page = Page { job, class, offer: offered.round, parts: page };
                 self.fetch_page(facts, out, page, wanted);
             }
         }
@@ -202,22 +202,22 @@ impl Incoming {
         page: Page,
         wanted: Vec<EdgeCoverage>,
     ) {
-        let Page { job, lane, .. } = page;
+        let Page { job, class, .. } = page;
         let (missing, since, round) = (numbers(&wanted), facts.now, out.fresh_id());
         self.active.insert(job, Fetching { round: Some(round), since, missing, page });
         let wanted = peer::first_page(wanted);
-        out.send(lane.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
+        out.send(class.from, PeerMessage::Fetch { job, round, wanted, urgent: false });
     }
 
     /// Fetches more of a page if there is room. Otherwise the page waits like a new one, unless a newer offer has
     /// taken its place.
     fn again(&mut self, facts: &Facts, out: &mut Outbox, page: Page, wanted: Vec<EdgeCoverage>) {
-        let Page { job, lane, offer: round, .. } = page;
-        if self.has_room(facts.now, lane) {
+        let Page { job, class, offer: round, .. } = page;
+        if self.has_room(facts.now, class) {
             return self.fetch_page(facts, out, page, wanted);
         }
         let offers = self.offers.entry(job).or_default();
-        let offered = offers.entry(lane.from).or_insert(Offered { round, ..Offered::default() });
+        let offered = offers.entry(class.from).or_insert(Offered { round, ..Offered::default() });
         if offered.round == round {
             offered.pages.push_front(page.parts);
         }
@@ -245,7 +245,7 @@ impl Incoming {
             self.again(facts, out, page, wanted);
         } else {
             // The peer waits for the numbers that are durable now.
-            say_have(facts, out, page.lane.from, job, page.offer, &page.parts, false);
+            say_have(facts, out, page.class.from, job, page.offer, &page.parts, false);
         }
         self.fill(facts, out);
         self.fetch_offered(facts, out, job);

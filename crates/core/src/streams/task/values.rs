@@ -30,7 +30,7 @@ pub enum StreamOutput {
     Output(Box<EncodedRound>),
     /// Of [`super::StreamTask::Publish`], if the round may affect windows outside of it: all windows that may be
     /// affected, and the input of the round.
-    Touched(Vec<Touch>, Box<Making>),
+    Touched(Vec<Touch>, Box<RoundInput>),
     /// Of [`super::StreamTask::Rows`].
     Rows {
         /// The rows.
@@ -130,7 +130,7 @@ pub struct Unfinished {
 
 /// The input for the rows of a round.
 #[derive(Debug)]
-pub struct Making {
+pub struct RoundInput {
     /// The stream.
     pub plan: Arc<StreamPlan>,
     /// The batches that the round includes.

@@ -21,7 +21,7 @@ use crate::hosted::Connection;
 const IMPATIENT: f64 = 0.12;
 
 /// A transaction of one session of a crowd, and what has become of it.
-pub(super) struct Errand {
+pub(super) struct Submission {
     pub(super) intent: Intent,
     pub(super) attempt: Attempt,
     /// `None` if its process has died.
@@ -29,7 +29,7 @@ pub(super) struct Errand {
 }
 
 /// The transactions of each session. With [`Scope::Tables`] they use no credits and no stream.
-pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Vec<Errand>> {
+pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Vec<Submission>> {
     let (table, keys, kinds) = match scope {
         Scope::Spanning if rng.random_bool(0.8) => (CREDITS, CUSTOMERS, 16),
         _ => (TABLES[rng.random_range(0..2)], KEYS, 9),
@@ -38,7 +38,7 @@ pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Ve
     let same_kind = rng.random_bool(0.4).then(|| rng.random_range(0..kinds));
     let same_key = rng.random_bool(0.3).then(|| rng.random_range(0..keys));
     let mut last_event = None;
-    let mut errand = |rng: &mut StdRng| {
+    let mut submission = |rng: &mut StdRng| {
         let key = same_key.unwrap_or_else(|| rng.random_range(0..keys));
         let (amount, returns) = (rng.random_range(1..1_000), rng.random());
         let charge = |key, amount| Statement::Table(table, Action::Charge { key, amount, returns });
@@ -59,19 +59,19 @@ pub(super) fn drawn(rng: &mut StdRng, usage: &mut Usage, scope: Scope) -> Vec<Ve
             _ => vec![Statement::Spend(event(rng))],
         };
         let attempt = Attempt::new(Manner::Prepared).impatient(rng, IMPATIENT);
-        Errand { intent: Intent::Run(statements), attempt, outcome: None }
+        Submission { intent: Intent::Run(statements), attempt, outcome: None }
     };
     let sessions = 0..rng.random_range(3..=5);
-    sessions.map(|_| (0..rng.random_range(1..=2)).map(|_| errand(rng)).collect()).collect()
+    sessions.map(|_| (0..rng.random_range(1..=2)).map(|_| submission(rng)).collect()).collect()
 }
 
 /// Tries each transaction of a session once.
 pub(super) async fn run(
     mut session: Session,
     connection: &Arc<Connection>,
-    errands: &mut [Errand],
+    submissions: &mut [Submission],
 ) {
-    for Errand { intent, attempt, outcome } in errands {
+    for Submission { intent, attempt, outcome } in submissions {
         *outcome = Some(Box::pin(attempt.run(&mut session, connection, intent)).await);
         // The checker orders two transactions only if some time lies between them.
         tokio::time::sleep(Duration::from_millis(1)).await;

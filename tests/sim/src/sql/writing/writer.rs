@@ -19,7 +19,7 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 
 use super::constraints;
-use super::crowd::{self, Errand};
+use super::crowd::{self, Submission};
 use super::events::{STREAMS, definitions};
 use super::journal::{Journal, caller};
 use super::keyed::Keyed;
@@ -147,17 +147,17 @@ impl Writer {
     }
 
     async fn run_crowd(&mut self) -> Result<(), String> {
-        let mut errands =
+        let mut submissions =
             crowd::drawn(&mut self.rng, &mut self.journal.borrow_mut().usage, self.scope);
-        self.machine.tell(format!("a crowd of {}", errands.len()));
+        self.machine.tell(format!("a crowd of {}", submissions.len()));
         self.pause().await;
         let process = self.process.take().unwrap_or_else(|| self.start_process());
         let sessions =
-            join_all(errands.iter_mut().map(|own| {
+            join_all(submissions.iter_mut().map(|own| {
                 crowd::run(self.open_session(&process).served(), &process.connection, own)
             }));
         self.process = self.machine.while_alive(sessions).await.map(|_| process);
-        for Errand { intent, attempt, outcome } in errands.into_iter().flatten() {
+        for Submission { intent, attempt, outcome } in submissions.into_iter().flatten() {
             self.journal.borrow_mut().changes.in_crowds +=
                 usize::from(attempt.effect == Effect::Committed);
             self.record(attempt, None)?;

@@ -1,4 +1,4 @@
-//! Errands: the steps of merges and sweeps, which hosts take while the coordinator goes on.
+//! Background tasks: the steps of merges and sweeps, which hosts take while the coordinator goes on.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use cortado_protocol::{Coverage, Edge};
 
 use crate::slot_round::SlotRound;
 
-/// The first and the longest pause after errands have failed.
+/// The first and the longest pause after background tasks have failed.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 
 /// A step of a merge or a sweep. It takes effect between two steps of the stream, if the view still has that merge or sweep.
 #[derive(Debug)]
-pub(crate) struct Errand {
+pub(crate) struct BackgroundTask {
     pub(crate) view: ViewId,
     /// The id of the merge or the sweep.
     pub(crate) id: u64,
@@ -23,7 +23,7 @@ pub(crate) struct Errand {
     pub(crate) round: SlotRound,
 }
 
-impl Errand {
+impl BackgroundTask {
     pub(crate) fn is_done(&self) -> bool {
         self.round.open.is_empty()
     }
@@ -40,7 +40,7 @@ impl Errand {
     }
 }
 
-/// The pause after errands have failed. It doubles, because each attempt may reserve an entry.
+/// The pause after background tasks have failed. It doubles, because each attempt may reserve an entry.
 #[derive(Debug, Default)]
 pub(crate) struct Backoff {
     pause: Duration,

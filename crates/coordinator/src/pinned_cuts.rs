@@ -20,17 +20,17 @@ const MOST: (usize, usize) = (1_024, 64);
 
 /// The pauses and the pinned cuts of one stream.
 #[derive(Default)]
-pub(super) struct Moments {
+pub(super) struct PinnedCuts {
     /// Where the reading stops, and until when, by the numbers of the queries.
     pauses: BTreeMap<u64, (Position, Duration)>,
     /// With the times of their last use, by the ids of their snapshots.
-    cuts: BTreeMap<u64, (Moment, Duration)>,
+    cuts: BTreeMap<u64, (PinnedCut, Duration)>,
     /// The snapshots for which no view is replaced, with the times of their last requests.
     view_holders: BTreeMap<u64, Duration>,
 }
 
 /// What tells the events of some times at a cut, as long as no checkpoint has followed.
-pub(super) struct Moment {
+pub(super) struct PinnedCut {
     pub(super) cut: Cut,
     pub(super) checkpoint: Option<i64>,
     pub(super) from_ms: Option<i64>,
@@ -38,13 +38,13 @@ pub(super) struct Moment {
     pub(super) counted: Vec<(i64, u64)>,
 }
 
-impl Moment {
+impl PinnedCut {
     pub(super) fn counted_in(&self, times: &Range<i64>) -> u64 {
         self.counted.iter().filter(|(pane, _)| times.contains(pane)).map(|(_, events)| events).sum()
     }
 }
 
-impl Moments {
+impl PinnedCuts {
     /// Stops the reading at a place for a moment. A repeated request does not lengthen that.
     pub(super) fn pause(&mut self, now: Duration, query: u64, at: Position) {
         if self.pauses.len() < MOST.0 {
@@ -61,8 +61,8 @@ impl Moments {
         self.pauses.values().map(|(at, _)| *at)
     }
 
-    pub(super) fn keep(&mut self, now: Duration, snapshot: u64, moment: Moment) {
-        self.cuts.insert(snapshot, (moment, now));
+    pub(super) fn keep(&mut self, now: Duration, snapshot: u64, pinned_cut: PinnedCut) {
+        self.cuts.insert(snapshot, (pinned_cut, now));
         if self.cuts.len() > MOST.1 {
             self.cuts.pop_first();
         }
@@ -72,8 +72,8 @@ impl Moments {
         self.cuts.entry(snapshot).and_modify(|(_, used)| *used = now);
     }
 
-    pub(super) fn get(&self, snapshot: u64) -> Option<&Moment> {
-        self.cuts.get(&snapshot).map(|(moment, _)| moment)
+    pub(super) fn get(&self, snapshot: u64) -> Option<&PinnedCut> {
+        self.cuts.get(&snapshot).map(|(pinned_cut, _)| pinned_cut)
     }
 
     pub(super) fn keep_views(&mut self, now: Duration, holder: u64, is_over: bool) {

@@ -18,7 +18,7 @@ pub(in crate::state) struct PublishedIn {
 
 /// Rounds of one coordinator whose cuts grow, and between which it has read nothing of others.
 #[derive(Debug)]
-pub(super) struct Stint {
+pub(super) struct RoundSeries {
     /// The first output batch of its last round.
     pub(super) last: (Edge, u64),
     pub(super) outputs: OutputsRead,
@@ -26,7 +26,7 @@ pub(super) struct Stint {
     pub(super) cuts: (Arc<Cut>, Arc<Cut>),
 }
 
-impl Stint {
+impl RoundSeries {
     pub(super) fn goes_on_with(&self, round: &PublishedIn) -> bool {
         let is_foreign = |(edge, _): &&(Edge, u64)| *edge != self.last.0;
         round.cut.contains(&self.cuts.1)
