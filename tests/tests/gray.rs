@@ -176,12 +176,12 @@ impl Ward {
     /// Each kind of fault hits another node, or all nodes.
     fn round(&self, kinds: &[Kind]) {
         let all = env::var("CORTADO_GRAY").is_ok_and(|which| which == "all");
-        // The supervisor comes first, so the lead moves to another node and back. The queue keeper
+        // The supervisor comes first, so the lead moves to another node and back. The admission controller
         // comes second.
         let supervisor = self.cluster.supervisor(20);
         let mut nodes: Vec<NodeId> = self.cluster.nodes().iter().map(NodeFolder::name).collect();
-        let keeper = ring::first_owner(ring::ADMISSION_KEY, &nodes);
-        nodes.sort_by_key(|node| (node.to_string() != supervisor, Some(*node) != keeper));
+        let controller = ring::first_owner(ring::ADMISSION_KEY, &nodes);
+        nodes.sort_by_key(|node| (node.to_string() != supervisor, Some(*node) != controller));
         let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
         for (number, kind) in kinds.iter().enumerate() {
             for (at, node) in nodes.iter().enumerate() {

@@ -67,6 +67,7 @@ mod pace;
 mod pages;
 mod pinned_cuts;
 mod pins;
+mod poll;
 mod promises;
 mod reading;
 mod refusals;
@@ -233,7 +234,7 @@ impl Streams {
             stream.queries.count_again();
             stream.ending.count_again();
             stream.sealing = None;
-            stream.retiring.take_if(|retiring| !retiring.asked.is_enough(facts));
+            stream.retiring.take_if(|retiring| !retiring.poll.is_enough(facts));
         }
     }
 

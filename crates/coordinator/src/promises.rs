@@ -1,8 +1,7 @@
 //! The promises for which a coordinator asks all members, and their answers: to retire windows, and
 //! to seal a publisher that is gone.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use cortado_core::coordinator::{Ballot, Facts, Promised, Vote};
 use cortado_protocol::limits::NUMBERS;
@@ -10,75 +9,9 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet};
 
+use super::poll::Poll;
 use super::reading;
 use super::state::State;
-
-/// Pause between two requests to members that have not answered yet.
-const ASK_EVERY: Duration = Duration::from_secs(2);
-
-/// A question to all known members, which is repeated until they have answered.
-#[derive(Default)]
-pub(super) struct Asked {
-    answered: BTreeSet<NodeId>,
-    first_at: Option<Duration>,
-    at: Option<Duration>,
-}
-
-impl Asked {
-    /// A member has answered.
-    pub(super) fn heard(&mut self, node: NodeId) {
-        self.answered.insert(node);
-    }
-
-    /// Known members that have not answered.
-    pub(super) fn open(&self, facts: &Facts) -> Vec<NodeId> {
-        facts.roster.known().filter(|node| !self.answered.contains(node)).collect()
-    }
-
-    /// The same with the members that are out, whose disks keep what they had.
-    pub(super) fn unheard(&self, facts: &Facts) -> Vec<NodeId> {
-        facts.roster.all().filter(|node| !self.answered.contains(node)).collect()
-    }
-
-    /// Whether all known members have answered, and as many as there should be. Members that have left
-    /// since do not count.
-    pub(super) fn is_complete(&self, facts: &Facts) -> bool {
-        let answered =
-            self.answered.iter().filter(|node| !facts.roster.is_excluded(**node)).count();
-        answered >= facts.expected_members() && self.open(facts).is_empty()
-    }
-
-    /// Whether the answers suffice. Members that can be reached are given a while; without the others, a quorum
-    /// suffices. A member that has lost its log may lack what it had acknowledged, and
-    /// does not count.
-    pub(super) fn is_enough(&self, facts: &Facts) -> bool {
-        let has_quorum = self.answered.contains(&facts.config.node)
-            && facts.are_quorum(&facts.map, |node| self.answered.contains(&node));
-        let waits = self.age(facts) < ASK_EVERY
-            && self.open(facts).into_iter().any(|node| facts.members.is_reachable(node));
-        self.is_complete(facts) || has_quorum && !waits
-    }
-
-    /// Time since the members were first asked.
-    pub(super) fn age(&self, facts: &Facts) -> Duration {
-        self.first_at.map_or(Duration::ZERO, |at| facts.now.saturating_sub(at))
-    }
-
-    /// Whether another coordinator has had its chance to finish, so that a higher ballot is due.
-    pub(super) fn may_outbid(&self, facts: &Facts) -> bool {
-        self.age(facts) >= 2 * ASK_EVERY
-    }
-
-    /// The members to ask now.
-    pub(super) fn due(&mut self, facts: &Facts) -> Vec<NodeId> {
-        if self.at.is_some_and(|at| facts.now < at + ASK_EVERY) {
-            return Vec::new();
-        }
-        self.first_at.get_or_insert(facts.now);
-        self.at = Some(facts.now);
-        self.open(facts)
-    }
-}
 
 /// The retirement of windows.
 #[derive(Default)]
@@ -98,7 +31,7 @@ pub(super) struct Retiring {
     /// Whether no batches are read, so that the views can catch up for the checkpoint.
     pub(super) waits_for_views: bool,
     /// The members that have promised both.
-    pub(super) asked: Asked,
+    pub(super) poll: Poll,
     /// What members hold of outputs: for each edge, the number behind the last batch.
     pub(super) outputs: BTreeMap<Edge, u64>,
     /// The entries of the job log that open publishers, as members hold them.
@@ -108,13 +41,13 @@ pub(super) struct Retiring {
 impl Retiring {
     /// A member says what it has promised.
     pub(super) fn heard(&mut self, from: NodeId, promised: &Promised) {
-        if promised.before_ms < self.before_ms || self.asked.answered.contains(&from) {
+        if promised.before_ms < self.before_ms || self.poll.has_heard(from) {
             return;
         }
         if promised.granted_ms != Some(self.before_ms) {
             self.beaten_ms = self.beaten_ms.max(Some(promised.before_ms));
         } else if promised.generation >= self.generation {
-            self.asked.heard(from);
+            self.poll.heard(from);
             self.publishers.union(&promised.publishers);
             for (edge, end) in &promised.outputs {
                 let known = self.outputs.entry(*edge).or_default();
@@ -148,7 +81,7 @@ pub(super) struct Sealing {
     /// Number of the question to all members; each round has another one.
     pub(super) round: u64,
     /// The members that have answered in this round.
-    pub(super) asked: Asked,
+    pub(super) poll: Poll,
     /// What they hold of the publisher's batches, by slot.
     pub(super) held: BTreeMap<Slot, Coverage>,
     /// The batches that were complete in all slots in the round before.
@@ -174,7 +107,7 @@ impl Sealing {
         Self {
             edge,
             round,
-            asked: Asked::default(),
+            poll: Poll::default(),
             held: BTreeMap::new(),
             before: None,
             whole: None,
@@ -209,7 +142,7 @@ impl Sealing {
         }
         self.accepted =
             self.accepted.take().into_iter().chain(accepted).max_by_key(|accepted| accepted.0);
-        self.asked.heard(from);
+        self.poll.heard(from);
         for part in held.into_iter().filter(|part| part.edge == self.edge) {
             for slot in part.slots.iter() {
                 self.held.entry(slot).or_default().union(&part.coverage);
@@ -223,27 +156,5 @@ impl Sealing {
         let held = |slot| self.held.get(&slot).unwrap_or(&nothing);
         let all = Coverage::range(0, NUMBERS);
         slots.or(SlotSet::META).iter().fold(all, |whole, slot| whole.and(held(slot)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use cortado_core::testing::{depart, enrol, facts_of, node};
-
-    use super::*;
-
-    #[test]
-    fn the_answer_of_a_member_that_has_left_since_does_not_count() {
-        // Four members are expected, of which this node has not seen `c` yet.
-        let mut facts = facts_of(&["a", "b", "d"]);
-        facts.config.expected_nodes = 4;
-        enrol(&mut facts);
-        let mut asked = Asked::default();
-        ["a", "b", "d"].into_iter().for_each(|name| asked.heard(node(name)));
-        assert!(!asked.is_complete(&facts));
-        depart(&mut facts, "d");
-        assert!(!asked.is_complete(&facts), "`c` is still missing");
-        asked.heard(node("c"));
-        assert!(asked.is_complete(&facts));
     }
 }

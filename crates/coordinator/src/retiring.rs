@@ -47,8 +47,8 @@ impl Stream {
         retiring.waits_for_views = false;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
         // Step 2.
-        if !retiring.asked.is_enough(facts) {
-            let due = retiring.asked.due(facts).into_iter();
+        if !retiring.poll.is_enough(facts) {
+            let due = retiring.poll.due(facts).into_iter();
             let due_ms = retiring.due_ms;
             out.send_to_all(due, &PeerMessage::Retire { job, before_ms, generation, due_ms });
             return false;
@@ -68,7 +68,7 @@ impl Stream {
             return false;
         }
         // A member that has not promised it may still open a publisher of an earlier generation.
-        let generation = retiring.asked.is_complete(facts).then_some(generation);
+        let generation = retiring.poll.is_complete(facts).then_some(generation);
         self.write_checkpoint(facts, (job, log.stream()), (before_ms, retired_ms), generation);
         true
     }
@@ -113,7 +113,7 @@ impl Stream {
         if let Some(retiring) = self.retiring.as_ref().filter(|own| Some(own.before_ms) > in_force)
         {
             let is_beaten = retiring.beaten_ms.is_some() || promised > Some(retiring.before_ms);
-            if !is_beaten || !retiring.asked.may_outbid(facts) {
+            if !is_beaten || !retiring.poll.may_outbid(facts) {
                 return;
             }
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
@@ -257,7 +257,7 @@ impl Stream {
     /// Members hold outputs that can't be read here: asks them again whether they still do.
     pub(super) fn ask_again(&mut self, facts: &Facts, job: JobId) {
         self.retiring.take_if(|retiring| {
-            retiring.asked.is_enough(facts) && retiring.lacks_entries(facts, job, &self.state)
+            retiring.poll.is_enough(facts) && retiring.lacks_entries(facts, job, &self.state)
         });
     }
 

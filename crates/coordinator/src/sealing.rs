@@ -46,7 +46,7 @@ impl Stream {
         let edge = before.as_ref().map(|sealing| sealing.edge);
         let edge = edge.or_else(|| log.stream().publishers.keys().copied().find(due))?;
         let beaten = before.as_ref().and_then(|sealing| sealing.beaten);
-        let is_lost = |sealing: &Sealing| beaten.is_some() && sealing.asked.may_outbid(facts);
+        let is_lost = |sealing: &Sealing| beaten.is_some() && sealing.poll.may_outbid(facts);
         let mut sealing = before.filter(|sealing| !is_lost(sealing)).unwrap_or_else(|| {
             let promised = facts.retention.vote(job, edge).map(|vote| vote.promised).max(beaten);
             let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
@@ -70,12 +70,12 @@ impl Stream {
         sealing: &mut Sealing,
     ) -> Option<Next> {
         let edge = sealing.edge;
-        if !sealing.asked.is_enough(facts) {
+        if !sealing.poll.is_enough(facts) {
             // Windows may be retired before all have answered. Then the seal also decides about batches that
             // they included.
             let (from, round) = (facts.ledger.floor(job, edge), sealing.round);
             let proposal = Proposal { ballot: sealing.ballot, seal: sealing.proposed.clone() };
-            for to in sealing.asked.due(facts) {
+            for to in sealing.poll.due(facts) {
                 let tail = frame::to_postcard(&proposal);
                 out.send_with(to, PeerMessage::Freeze { job, edge, from, round }, tail);
             }

@@ -25,7 +25,7 @@ const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A request to one worker.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct WorkRequest {
     pub(crate) node: NodeId,
     /// Slots that the worker has not answered yet.
     pub(crate) slots: SlotSet,
@@ -49,7 +49,7 @@ pub(crate) struct SlotRound {
     /// The tail of each request.
     wanted: Bytes,
     pub(crate) open: SlotSet,
-    pub(crate) asked: BTreeMap<u64, Asked>,
+    pub(crate) asked: BTreeMap<u64, WorkRequest>,
     pub(crate) turns: Turns,
     /// Parts of outputs, by attempt and slot.
     parts: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
@@ -112,7 +112,7 @@ impl SlotRound {
     ) -> Self {
         let open = workers.iter().fold(SlotSet::EMPTY, |all, (_, slots)| all.or(*slots));
         let due = |(node, slots)| {
-            (out.fresh_id(), Asked { node, slots, at: Duration::ZERO, backed_up: false })
+            (out.fresh_id(), WorkRequest { node, slots, at: Duration::ZERO, backed_up: false })
         };
         Self {
             wanted,
@@ -306,9 +306,10 @@ impl SlotRound {
         for ((backed_up, node), share) in next_requests(facts, job, self) {
             // At time zero, the request is due at once.
             let (attempt, at) = (out.fresh_id(), Duration::ZERO);
-            self.asked.insert(attempt, Asked { node, slots: share, at, backed_up });
+            self.asked.insert(attempt, WorkRequest { node, slots: share, at, backed_up });
         }
-        let is_due = |asked: &Asked| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
+        let is_due =
+            |asked: &WorkRequest| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
         for (&attempt, asked) in self.asked.iter_mut().filter(|(_, asked)| is_due(asked)) {
             asked.at = facts.now;
             let own = asked.slots.iter().next().and_then(|slot| self.hosts.get(&slot));
@@ -379,7 +380,7 @@ mod tests {
 
     fn ask(round: &mut SlotRound, attempt: u64, name: &str, numbers: &[u8], backed_up: bool) {
         let (node, slots) = (node(name), slots(numbers));
-        round.asked.insert(attempt, Asked { node, slots, at: START, backed_up });
+        round.asked.insert(attempt, WorkRequest { node, slots, at: START, backed_up });
     }
 
     #[test]

@@ -72,9 +72,9 @@ fn stall(
         let why = waits_for.unwrap_or("makes a large round");
         return stall(StallCause::Publishing, stream.advanced_at, why);
     }
-    let sealing = stream.sealing.iter().filter(|sealing| !sealing.asked.is_enough(facts));
+    let sealing = stream.sealing.iter().filter(|sealing| !sealing.poll.is_enough(facts));
     if let Some(age) =
-        sealing.map(|sealing| sealing.asked.age(facts)).find(|age| *age >= STALLED_AFTER)
+        sealing.map(|sealing| sealing.poll.age(facts)).find(|age| *age >= STALLED_AFTER)
     {
         let why =
             waits_for.unwrap_or("a publisher is gone, and members have not said what counts of it");
@@ -204,7 +204,7 @@ fn waits_for(
     if let Some(trouble) = &stream.trouble {
         return Some(format!("a round could not be published: {trouble}"));
     }
-    let is_sealing = stream.sealing.as_ref().is_some_and(|own| !own.asked.is_enough(facts));
+    let is_sealing = stream.sealing.as_ref().is_some_and(|own| !own.poll.is_enough(facts));
     if is_sealing && let Some(nodes) = names(facts.unreached()) {
         return Some(format!(
             "a publisher is gone, and what counts of it is known once {nodes} are there: start them, or \
@@ -257,8 +257,8 @@ fn waits_for(
     if log.stream().stopping && facts.misses_too_many() {
         return Some("is to end, and waits: too many members are away".to_owned());
     }
-    let retiring = stream.retiring.as_ref().filter(|retiring| !retiring.asked.is_enough(facts));
-    let open = retiring.map(|retiring| retiring.asked.open(facts)).unwrap_or_default();
+    let retiring = stream.retiring.as_ref().filter(|retiring| !retiring.poll.is_enough(facts));
+    let open = retiring.map(|retiring| retiring.poll.open(facts)).unwrap_or_default();
     let waits = stream.waits_to_retire(facts, log.stream());
     if let Some(nodes) = names(facts.unreached().filter(|node| waits || open.contains(node))) {
         return Some(format!(

@@ -15,7 +15,7 @@ use cortado_protocol::stream::{Vacuum, Vacuumed};
 use cortado_protocol::{JobId, NodeId};
 use cortado_stream::Cut;
 
-use super::promises::Asked;
+use super::poll::Poll;
 use super::state::State;
 
 /// How long a member that can be reached may take for its purge.
@@ -43,7 +43,7 @@ enum Phase {
     /// One more checkpoint ends the generations of old publishers, and of parts that were written in vain.
     Settling,
     /// The members purge what is below the floors of this time.
-    Purging(i64, Asked),
+    Purging(i64, Poll),
 }
 
 impl Vacuums {
@@ -59,10 +59,10 @@ impl Vacuums {
 
     /// A member has purged its log.
     pub(super) fn purged(&mut self, from: NodeId, before_ms: i64) {
-        if let Some(Running { phase: Phase::Purging(wanted_ms, asked), .. }) = &mut self.running
+        if let Some(Running { phase: Phase::Purging(wanted_ms, poll), .. }) = &mut self.running
             && before_ms >= *wanted_ms
         {
-            asked.heard(from);
+            poll.heard(from);
         }
     }
 
@@ -100,7 +100,7 @@ impl Vacuums {
                 (vacuum.outcome.deleted_letters, vacuum.phase) =
                     (done.deleted_letters.len() as u64, Phase::Settling);
             }
-            (Phase::Settling, _) => vacuum.phase = Phase::Purging(before_ms, Asked::default()),
+            (Phase::Settling, _) => vacuum.phase = Phase::Purging(before_ms, Poll::default()),
             _ => {}
         }
     }
@@ -114,7 +114,7 @@ impl Vacuums {
         state: &State,
         taken: Option<Position>,
     ) {
-        let Some(Running { request, phase: Phase::Purging(before_ms, asked), outcome, .. }) =
+        let Some(Running { request, phase: Phase::Purging(before_ms, poll), outcome, .. }) =
             &mut self.running
         else {
             return;
@@ -130,13 +130,13 @@ impl Vacuums {
             return out
                 .request(job, InternalRequest::Raise(Fence { purged, taken, ..Fence::default() }));
         }
-        if asked.open(facts).iter().any(|node| facts.members.is_reachable(*node))
-            && asked.age(facts) < PURGE_PATIENCE
+        if poll.open(facts).iter().any(|node| facts.members.is_reachable(*node))
+            && poll.age(facts) < PURGE_PATIENCE
         {
             let purge = PeerMessage::Purge { job, floors: floors.clone() };
-            return out.send_to_all(asked.due(facts).into_iter(), &purge);
+            return out.send_to_all(poll.due(facts).into_iter(), &purge);
         }
-        let (absent, letters) = (asked.unheard(facts), state.compacted().letters());
+        let (absent, letters) = (poll.unheard(facts), state.compacted().letters());
         self.outcomes.push_front((request.id, Vacuumed { absent, letters, ..outcome.clone() }));
         self.outcomes.truncate(OUTCOMES);
         self.running = None;

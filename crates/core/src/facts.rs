@@ -131,10 +131,10 @@ impl Facts {
         self.absence.place_again();
     }
 
-    /// These members; those that are not settled or do not count get no roles, and misfits count as away.
+    /// These members; those that are not settled or do not count get no roles, and incompatible ones count as away.
     pub(crate) fn settled_of(&self, told: &Members) -> Members {
         let mut members = told.clone();
-        let fits = |node: &NodeId| self.agreement.misfit(*node).is_none();
+        let fits = |node: &NodeId| self.agreement.incompatibility(*node).is_none();
         let takes_roles = |node: &NodeId| self.may_take_roles(*node) && fits(node);
         members.live.retain(takes_roles);
         members.ill.retain(takes_roles);
@@ -289,7 +289,7 @@ impl Facts {
     }
 
     /// The node that keeps the queue of jobs: the first one that all others reach, as for coordinators.
-    pub(crate) fn queue_keeper(&self) -> NodeId {
+    pub(crate) fn admission_controller(&self) -> NodeId {
         let live = &self.members.live;
         let reached: Vec<_> =
             live.iter().copied().filter(|node| self.is_reached_by_all(*node)).collect();
@@ -451,7 +451,7 @@ mod tests {
 
     /// What `b` and `c` can't say to each other has to go through a coordinator that both reach.
     #[test]
-    fn nodes_that_do_not_reach_each_other_name_the_same_coordinator_and_queue_keeper() {
+    fn nodes_that_do_not_reach_each_other_name_the_same_coordinator_and_admission_controller() {
         let names = ["a", "b", "c", "d", "e"];
         let [b, c] = ["b", "c"].map(|name| name.parse::<NodeId>().unwrap());
         let mut views: Vec<Facts> = Vec::new();
@@ -470,8 +470,8 @@ mod tests {
             let named: Vec<_> = views.iter().map(|facts| facts.coordinator(job)).collect();
             assert!(named.iter().all(|node| *node == named[0] && ![b, c].contains(node)));
         }
-        let keepers: Vec<_> = views.iter().map(Facts::queue_keeper).collect();
-        assert!(keepers.iter().all(|node| *node == keepers[0] && ![b, c].contains(node)));
+        let controllers: Vec<_> = views.iter().map(Facts::admission_controller).collect();
+        assert!(controllers.iter().all(|node| *node == controllers[0] && ![b, c].contains(node)));
         // An ill node may say anything.
         let facts = &mut views[0];
         facts.told.live.retain(|node| *node != c);

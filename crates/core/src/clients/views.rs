@@ -26,7 +26,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
             member.state = MemberState::Ill;
             member.reason = Some(format!("{} can not reach its data port", names_of(&by)));
         }
-        if let Some(why) = facts.agreement.misfit(member.id) {
+        if let Some(why) = facts.agreement.incompatibility(member.id) {
             member.state = MemberState::Ill;
             member.reason = Some(format!("does not fit, and takes no roles: {why}"));
         }

@@ -1,7 +1,7 @@
 //! What the members agree on: R and W. The router keeps it among the facts.
 //!
 //! Each node sends its [`Terms`] when a link is made. A member whose R or W differs from that of most members that
-//! answer is a *misfit*. It takes no roles and is sent no data. It counts as away, so the cluster treats it like a
+//! answer is *incompatible*. It takes no roles and is sent no data. It counts as away, so the cluster treats it like a
 //! node behind a cut.
 
 use std::collections::BTreeMap;
@@ -10,19 +10,19 @@ use cortado_protocol::NodeId;
 use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
 
-/// The terms of the members, and the misfits.
+/// The terms of the members, and which of them are incompatible.
 pub(crate) struct Agreement {
     me: NodeId,
     /// The terms of this node and of the peers that it has heard.
     terms: BTreeMap<NodeId, Terms>,
-    /// The misfits among the members that answer, and why.
-    misfits: BTreeMap<NodeId, String>,
+    /// The incompatible members among those that answer, and why.
+    incompatible: BTreeMap<NodeId, String>,
 }
 
 impl Agreement {
     /// A node that has heard nobody.
     pub(crate) fn new(me: NodeId, terms: Terms) -> Self {
-        Self { me, terms: BTreeMap::from([(me, terms)]), misfits: BTreeMap::new() }
+        Self { me, terms: BTreeMap::from([(me, terms)]), incompatible: BTreeMap::new() }
     }
 
     /// A peer has greeted this node; returns whether its terms are new.
@@ -39,7 +39,7 @@ impl Agreement {
         self.terms.get(&node)
     }
 
-    /// Finds the misfits among these members, which answer.
+    /// Finds the incompatible ones among these members, which answer.
     pub(crate) fn judge(&mut self, members: &[NodeId]) {
         let heard = || members.iter().filter_map(|node| Some((*node, self.terms.get(node)?)));
         let mut votes: BTreeMap<(u8, u8), usize> = BTreeMap::new();
@@ -48,16 +48,18 @@ impl Agreement {
         }
         // Of equal votes the last one wins, which has the most copies.
         let copies = votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(copies, _)| copies);
-        let misfit =
+        let incompatibility =
             |(node, terms): (NodeId, &Terms)| Some((node, Self::objection(terms, copies)?));
-        let misfits: BTreeMap<_, _> = heard().filter_map(misfit).collect();
-        for (node, why) in misfits.iter().filter(|(node, _)| !self.misfits.contains_key(node)) {
+        let incompatible: BTreeMap<_, _> = heard().filter_map(incompatibility).collect();
+        for (node, why) in
+            incompatible.iter().filter(|(node, _)| !self.incompatible.contains_key(node))
+        {
             tracing::warn!(%node, "a member takes no roles: {why}");
         }
-        self.misfits = misfits;
+        self.incompatible = incompatible;
     }
 
-    /// Why a node with these terms is a misfit in a cluster with this W and R, and what to do.
+    /// Why a node with these terms is incompatible in a cluster with this W and R, and what to do.
     fn objection(terms: &Terms, copies: Option<(u8, u8)>) -> Option<String> {
         let Copies { replicas, min_copies } = terms.copies;
         let (w, r) = copies.filter(|copies| *copies != (min_copies, replicas))?;
@@ -67,9 +69,9 @@ impl Agreement {
         ))
     }
 
-    /// Why a member takes no roles, if it is a misfit.
-    pub(crate) fn misfit(&self, node: NodeId) -> Option<&str> {
-        self.misfits.get(&node).map(String::as_str)
+    /// Why a member takes no roles, if it is incompatible.
+    pub(crate) fn incompatibility(&self, node: NodeId) -> Option<&str> {
+        self.incompatible.get(&node).map(String::as_str)
     }
 }
 
@@ -94,9 +96,9 @@ mod tests {
         (agreement, nodes)
     }
 
-    fn misfits(agreement: &mut Agreement, nodes: &[NodeId]) -> String {
+    fn incompatible(agreement: &mut Agreement, nodes: &[NodeId]) -> String {
         agreement.judge(nodes);
-        agreement.misfits.keys().map(NodeId::as_str).collect()
+        agreement.incompatible.keys().map(NodeId::as_str).collect()
     }
 
     #[test]
@@ -104,7 +106,7 @@ mod tests {
         let judged = |copies: &[(u8, u8)]| {
             let all: Vec<_> = copies.iter().map(|copies| terms(*copies)).collect();
             let (mut agreement, nodes) = of(&all);
-            misfits(&mut agreement, &nodes)
+            incompatible(&mut agreement, &nodes)
         };
         assert_eq!(judged(&[(3, 2), (3, 2), (3, 2)]), "");
         assert_eq!(judged(&[(3, 2), (3, 3), (3, 2)]), "b");

@@ -86,7 +86,7 @@ fn is_newcomer(facts: &Facts, answered: &BTreeSet<NodeId>) -> bool {
 }
 
 /// The last request of a member.
-struct Asked {
+struct MemberRequest {
     round: u64,
     is_answered: bool,
 }
@@ -95,7 +95,7 @@ struct Asked {
 #[derive(Default)]
 pub(crate) struct Refill {
     own: Option<Round>,
-    asked: BTreeMap<NodeId, Asked>,
+    asked: BTreeMap<NodeId, MemberRequest>,
     remind_at: Duration,
 }
 
@@ -170,7 +170,7 @@ impl Refill {
     /// A member asks. Returns whether the request is new; otherwise it gets the same answer again, if it had one.
     pub(crate) fn on_request(&mut self, out: &mut Outbox, from: NodeId, round: u64) -> bool {
         let Some(asked) = self.asked.get(&from).filter(|asked| asked.round == round) else {
-            self.asked.insert(from, Asked { round, is_answered: false });
+            self.asked.insert(from, MemberRequest { round, is_answered: false });
             return true;
         };
         if asked.is_answered {

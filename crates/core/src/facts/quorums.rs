@@ -24,7 +24,7 @@ const MAY_HAVE_LOST: &str = "the cluster has lost disks that may have had the la
 pub enum NoReplicas {
     /// This node's version, R or W does not fit the cluster's.
     #[error("{node} takes no roles: {why}")]
-    Misfit { node: NodeId, why: String },
+    Incompatible { node: NodeId, why: String },
     /// Fewer members live than an acknowledgement needs.
     #[error("waiting for replicas: {live} of {needed}")]
     TooFew { live: usize, needed: usize },
@@ -226,8 +226,8 @@ impl Facts {
     /// What is missing.
     pub fn replicas_suffice(&self) -> Result<(), NoReplicas> {
         let (live, needed) = (self.members.live.len(), self.min_copies());
-        if let Some(why) = self.agreement.misfit(self.config.node) {
-            Err(NoReplicas::Misfit { node: self.config.node, why: why.to_owned() })
+        if let Some(why) = self.agreement.incompatibility(self.config.node) {
+            Err(NoReplicas::Incompatible { node: self.config.node, why: why.to_owned() })
         } else if live < needed {
             Err(match self.members.reachable.iter().find(|node| self.roster.is_new(**node)) {
                 Some(&node) => NoReplicas::Unsettled { live, needed, node },

@@ -1,12 +1,12 @@
 //! Admission: at most a configured number of jobs hold a place and run; the others wait.
 //!
-//! The first owner of a constant key keeps the [`Queue`] (the queue keeper). Coordinators report to
+//! The first owner of a constant key keeps the [`Queue`] (the admission controller). Coordinators report to
 //! it once a second, and on every change, which of their jobs hold a place or want one. A job that
 //! has ended, or whose client has sent nothing for `upload_idle`, is not reported and so holds no
 //! place. The next place goes to the client that holds the fewest, and among its jobs to the
 //! oldest.
 //!
-//! The queue is soft state: a new keeper has all of it after one round of reports. Two keepers
+//! The queue is soft state: a new controller has all of it after one round of reports. Two controllers
 //! during a cut may let too many jobs run; nothing else depends on the limit.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ use crate::outbox::Outbox;
 
 /// Time without a report after which the queue drops a job.
 const FORGET_AFTER: Duration = Duration::from_secs(4);
-/// How long a new keeper waits for the reports of all members before it gives places away.
+/// How long a new controller waits for the reports of all members before it gives places away.
 const LISTEN_FOR: Duration = Duration::from_millis(1500);
 
 /// Places of jobs (0 runs, 1 is next), for each coordinator to which they have to be sent.
@@ -37,13 +37,13 @@ struct Entry {
     seen: Duration,
 }
 
-/// The queue, on the queue keeper.
+/// The queue, on the admission controller.
 #[derive(Default)]
 pub(crate) struct Queue {
-    keeper: Option<NodeId>,
+    controller: Option<NodeId>,
     entries: BTreeMap<JobId, Entry>,
     arrivals: u64,
-    /// Until this time, a new keeper gives no places away.
+    /// Until this time, a new controller gives no places away.
     listens_until: Option<Duration>,
     /// Time of each node's last report.
     heard: BTreeMap<NodeId, Duration>,
@@ -52,13 +52,13 @@ pub(crate) struct Queue {
 impl Queue {
     /// The members changed. Returns whether another node keeps the queue now.
     pub(crate) fn after_change(&mut self, facts: &Facts) -> bool {
-        let keeper = facts.queue_keeper();
-        if self.keeper.replace(keeper) == Some(keeper) {
+        let controller = facts.admission_controller();
+        if self.controller.replace(controller) == Some(controller) {
             return false;
         }
         // If this node's log has no job, no job can be running.
-        let listen = keeper == facts.config.node && facts.ledger.jobs().next().is_some();
-        self.keeper_changed(facts.now, listen);
+        let listen = controller == facts.config.node && facts.ledger.jobs().next().is_some();
+        self.controller_changed(facts.now, listen);
         true
     }
 
@@ -87,9 +87,9 @@ impl Queue {
         }
     }
 
-    /// This node becomes the queue keeper, or stops being it. Recent reports are kept: they come
+    /// This node becomes the admission controller, or stops being it. Recent reports are kept: they come
     /// from coordinators that saw the change earlier.
-    fn keeper_changed(&mut self, now: Duration, listen: bool) {
+    fn controller_changed(&mut self, now: Duration, listen: bool) {
         self.entries.retain(|_, entry| now < entry.seen + LISTEN_FOR);
         self.listens_until = listen.then_some(now + LISTEN_FOR);
     }
@@ -236,10 +236,10 @@ mod tests {
     }
 
     #[test]
-    fn a_new_keeper_gives_nothing_away_before_every_member_has_reported() {
+    fn a_new_controller_gives_nothing_away_before_every_member_has_reported() {
         let mut queue = Queue::default();
         let (now, a, b) = (Duration::from_secs(1), node("a"), node("b"));
-        queue.keeper_changed(now, true);
+        queue.controller_changed(now, true);
         queue.report(now, a, &[wish(1, 1, false)]);
         queue.assign(now, &[a, b], 1);
         assert!(order(&queue).0.is_empty());

@@ -36,16 +36,16 @@ use crate::jobs::task::{Ending, Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::record::block_entry;
 
+mod active_job;
 mod copies;
 mod dispatch;
 mod places;
 mod placing;
 mod queries;
-mod round;
 mod schedule;
 
+use active_job::{ASK_EVERY, ActiveJob, Phase};
 use copies::Copies;
-use round::{ASK_EVERY, Phase, Round};
 use schedule::Schedule;
 
 /// Pause before a failed step is repeated.
@@ -62,12 +62,12 @@ const PROFILES: usize = 256;
 /// The jobs this node coordinates.
 #[derive(Default)]
 pub(crate) struct Coordination {
-    rounds: BTreeMap<JobId, Round>,
+    active: BTreeMap<JobId, ActiveJob>,
     /// What the stages of the last jobs have done, the newest job first.
     profiles: VecDeque<(JobId, Vec<StageProfile>)>,
     /// The chunks of the results that no disk gets, until their sessions have fetched them.
     held: BTreeMap<JobId, Vec<Run>>,
-    /// Time of the last report to the queue keeper, and whether it named any job.
+    /// Time of the last report to the admission controller, and whether it named any job.
     reported_at: Duration,
     reported_any: bool,
 }
@@ -100,27 +100,27 @@ pub(crate) enum Next {
 
 impl Coordination {
     pub(crate) fn is_empty(&self) -> bool {
-        self.rounds.is_empty()
+        self.active.is_empty()
     }
 
     /// The jobs, in id order.
     pub(crate) fn jobs(&self) -> Vec<JobId> {
-        self.rounds.keys().copied().collect()
+        self.active.keys().copied().collect()
     }
 
     pub(crate) fn has(&self, job: JobId) -> bool {
-        self.rounds.contains_key(&job)
+        self.active.contains_key(&job)
     }
 
     /// Whether the job's result is computed or written.
     pub(crate) fn works(&self, job: JobId) -> bool {
-        self.rounds.get(&job).is_some_and(Round::works)
+        self.active.get(&job).is_some_and(ActiveJob::works)
     }
 
     /// The progress of a job, if this node coordinates it.
     pub(crate) fn progress(&self, facts: &Facts, job: JobId) -> Option<Progress> {
         let (now, limit) = (facts.now, facts.config.upload_idle);
-        self.rounds.get(&job).map(|round| round.progress(now, limit, facts.jobs.get(job)))
+        self.active.get(&job).map(|active| active.progress(now, limit, facts.jobs.get(job)))
     }
 
     /// What the stages of a job have done; nothing unless this node has computed the job lately.
@@ -131,26 +131,27 @@ impl Coordination {
 
     /// The job's state here, in one line for diagnosis.
     pub(crate) fn describe(&self, job: JobId) -> String {
-        let round = self.rounds.get(&job);
-        let (phase, place) = (round.map(Round::describe), round.and_then(|round| round.place));
+        let active = self.active.get(&job);
+        let (phase, place) =
+            (active.map(ActiveJob::describe), active.and_then(|active| active.place));
         format!("phase {phase:?}, place {place:?}")
     }
 
     /// Begins to coordinate a job, unless this node does so already.
-    pub(crate) fn open(&mut self, now: Duration, job: JobId) -> &mut Round {
-        self.rounds.entry(job).or_insert_with(|| Round::new(now))
+    pub(crate) fn open(&mut self, now: Duration, job: JobId) -> &mut ActiveJob {
+        self.active.entry(job).or_insert_with(|| ActiveJob::new(now))
     }
 
     /// The job was dropped.
     pub(crate) fn forget(&mut self, job: JobId) {
         self.held.remove(&job);
-        self.rounds.remove(&job);
+        self.active.remove(&job);
     }
 
     /// Drops the state of ended and unknown jobs, except those for which a client `waits`.
     pub(crate) fn retire(&mut self, facts: &Facts, waits: impl Fn(JobId) -> bool) {
         let known = |job| facts.knows(job);
-        self.rounds.retain(|job, round| waits(*job) || known(*job) && !round.has_ended());
+        self.active.retain(|job, active| waits(*job) || known(*job) && !active.has_ended());
     }
 
     /// Performs the steps of a job that are possible now.
@@ -162,13 +163,13 @@ impl Coordination {
 
     fn step(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         if !facts.is_coordinator(job) {
-            let resigned = self.rounds.remove(&job).is_some();
+            let resigned = self.active.remove(&job).is_some();
             return if resigned { Next::Resigned(job) } else { Next::Nothing };
         }
         let Some(log) = facts.jobs.get(job) else { return Next::Nothing };
         if log.brief.is_some() && log.ended().is_some() {
             // A manifest is not published before W nodes have it.
-            let closing = self.rounds.get(&job).is_some_and(Round::closes);
+            let closing = self.active.get(&job).is_some_and(ActiveJob::closes);
             return if closing { Next::Nothing } else { self.ended(facts, job) };
         }
         let Some(plan) = log.plan.clone() else { return Next::Nothing };
@@ -181,48 +182,48 @@ impl Coordination {
         }
         let ends = log.all_ends();
         let (now, limit) = (facts.now, facts.config.upload_idle);
-        let round = self.open(now, job);
-        let idle = round.is_idle(now, limit, log);
-        if round.runs() && idle && ends.is_none() {
+        let active = self.open(now, job);
+        let idle = active.is_idle(now, limit, log);
+        if active.runs() && idle && ends.is_none() {
             tracing::info!(%job, "its client is silent: the upload gives its place up");
-            round.place = None;
+            active.place = None;
             self.report(facts, out);
             return Next::Nothing;
         }
-        if !round.runs() {
-            if round.place.is_none() && !idle && now >= round.asked_at + ASK_EVERY {
-                round.asked_at = now;
+        if !active.runs() {
+            if active.place.is_none() && !idle && now >= active.asked_at + ASK_EVERY {
+                active.asked_at = now;
                 self.report(facts, out);
             }
             return Next::Nothing;
         }
-        match &mut round.phase {
+        match &mut active.phase {
             Phase::Collect { gather } => {
                 let Some(ends) = ends else { return Next::Nothing };
-                if gather.is_some() || now < round.retry_at {
+                if gather.is_some() || now < active.retry_at {
                     return Next::Nothing;
                 }
-                let quiet = now >= round.progress_at + QUIET_BEFORE_GATHER;
+                let quiet = now >= active.progress_at + QUIET_BEFORE_GATHER;
                 if !meta_complete(facts, job, &ends) {
                     if !quiet {
                         return Next::Nothing;
                     }
                     let attempt = *gather.insert(out.fresh_id());
-                    round.missing.clear();
+                    active.missing.clear();
                     return Next::Gather { job, attempt, ends };
                 }
-                round.phase = match job.is_load() {
+                active.phase = match job.is_load() {
                     true => Phase::Copies(Copies::new(TableBatches::uploaded(&plan, &ends, 0))),
                     false => Phase::Stages(Box::new(Schedule::new(facts, plan, ends))),
                 };
-                round.retained_at = now;
+                active.retained_at = now;
                 return self.step(facts, out, job);
             }
             Phase::Copies(copies) => {
                 if copies.ask(facts, out)
                     && let Some(ends) = ends
                 {
-                    round.phase = Phase::Stages(Box::new(Schedule::new(facts, plan, ends)));
+                    active.phase = Phase::Stages(Box::new(Schedule::new(facts, plan, ends)));
                     self.ask_stages(facts, out, job);
                 }
             }
@@ -240,15 +241,15 @@ impl Coordination {
         job: JobId,
         attempt: u64,
     ) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        match &mut round.phase {
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        match &mut active.phase {
             Phase::Collect { gather } if *gather == Some(attempt) => {
                 *gather = None;
-                round.missing.clear();
+                active.missing.clear();
             }
             Phase::Copies(copies) => {
                 let Some(slot) = copies.confirmed(attempt) else { return Next::Nothing };
-                round.missing.retain(|gap| !gap.slots.contains(slot));
+                active.missing.retain(|gap| !gap.slots.contains(slot));
             }
             _ => return Next::Nothing,
         }
@@ -280,7 +281,7 @@ impl Coordination {
         job: JobId,
         output: TaskOutput,
     ) -> Next {
-        if !matches!(self.rounds.get(&job).map(|round| &round.phase), Some(Phase::Compute)) {
+        if !matches!(self.active.get(&job).map(|active| &active.phase), Some(Phase::Compute)) {
             return Next::Nothing;
         }
         match output {
@@ -304,10 +305,10 @@ impl Coordination {
     /// What was computed does not match the batches, so the result must not be published. All stages
     /// begin again; after [`MISMATCHES`] times the job fails.
     fn mismatch(&mut self, facts: &Facts, job: JobId, message: String) -> Next {
-        let round = self.open(facts.now, job);
-        round.mismatches += 1;
-        tracing::error!(%job, %message, times = round.mismatches, "the result is not that of the batches");
-        if round.mismatches >= MISMATCHES {
+        let active = self.open(facts.now, job);
+        active.mismatches += 1;
+        tracing::error!(%job, %message, times = active.mismatches, "the result is not that of the batches");
+        if active.mismatches >= MISMATCHES {
             let message = format!("the result could not be proved complete: {message}");
             return self.fail(facts, job, message);
         }
@@ -317,8 +318,8 @@ impl Coordination {
 
     /// Replicates the next chunks of the result, or the manifest after the last one.
     fn write_chunks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        let Phase::Write { manifest, waiting, in_flight } = &mut round.phase else {
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        let Phase::Write { manifest, waiting, in_flight } = &mut active.phase else {
             return Next::Nothing;
         };
         if waiting.is_empty() && in_flight.is_empty() {
@@ -340,7 +341,7 @@ impl Coordination {
     /// A chunk of the result was read from scratch files, or could not be.
     pub(crate) fn on_loaded(&mut self, facts: &Facts, key: EntryKey, output: TaskOutput) -> Next {
         let job = key.job.writer();
-        let phase = self.rounds.get(&job).map(|round| &round.phase);
+        let phase = self.active.get(&job).map(|active| &active.phase);
         let is_wanted =
             matches!(phase, Some(Phase::Write { in_flight, .. }) if in_flight.contains(&key));
         match output {
@@ -365,14 +366,14 @@ impl Coordination {
     /// An entry this node wrote as a coordinator is durable on W nodes.
     pub(crate) fn entry_durable(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
         let job = key.job.writer();
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        match &mut round.phase {
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        match &mut active.phase {
             Phase::Write { in_flight, .. } if key.edge != Edge::JOB => {
                 in_flight.remove(&key);
                 return self.write_chunks(facts, out, job);
             }
             Phase::Close if key.edge == Edge::JOB && JobEntry::is_outcome(key.number) => {
-                round.phase = Phase::Collect { gather: None };
+                active.phase = Phase::Collect { gather: None };
             }
             _ => {}
         }
@@ -387,17 +388,17 @@ impl Coordination {
         error: &ClientError,
     ) -> Next {
         let job = key.job.writer();
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
         if key.edge == Edge::JOB && !JobEntry::is_outcome(key.number) {
             return Next::Nothing;
         }
         let outcome = facts.jobs.get(job).and_then(JobLog::outcome);
-        match (&round.phase, outcome) {
+        match (&active.phase, outcome) {
             // Another coordinator has ended the job, for example with a failure that names its own limit of
             // memory. No node replaces an entry, so writing this one again would never end.
             (Phase::Close, Some(_)) if error.kind == ErrorKind::Conflict => {
                 tracing::warn!(%job, "another coordinator has ended the job with another manifest");
-                round.phase = Phase::Collect { gather: None };
+                active.phase = Phase::Collect { gather: None };
             }
             (Phase::Close, Some(outcome)) => return self.close(facts, job, &outcome),
             (Phase::Write { .. }, _)
@@ -421,39 +422,39 @@ impl Coordination {
         job: JobId,
         (node, reason): (NodeId, NotStored),
     ) {
-        if let Some(round) = self.rounds.get_mut(&job)
+        if let Some(active) = self.active.get_mut(&job)
             && reason.lack().is_some()
         {
-            round.lack = Some((node, reason, now));
+            active.lack = Some((node, reason, now));
         }
     }
 
     /// Starts over from the ledgers, after a pause.
     fn start_over(&mut self, now: Duration, job: JobId) {
-        let round = self.open(now, job);
-        round.phase = Phase::Collect { gather: None };
-        round.retry_at = now + RETRY_AFTER;
+        let active = self.open(now, job);
+        active.phase = Phase::Collect { gather: None };
+        active.retry_at = now + RETRY_AFTER;
     }
 
     fn ended(&mut self, facts: &Facts, job: JobId) -> Next {
-        let round = self.open(facts.now, job);
-        let news = !round.has_ended();
-        let freed = news && round.place.is_some() && !job.is_query();
-        round.phase = Phase::Ended;
-        round.missing.clear();
-        let mappers = std::mem::take(&mut round.wanted_by);
+        let active = self.open(facts.now, job);
+        let news = !active.has_ended();
+        let freed = news && active.place.is_some() && !job.is_query();
+        active.phase = Phase::Ended;
+        active.missing.clear();
+        let mappers = std::mem::take(&mut active.wanted_by);
         Next::Ended { job, mappers, freed, news }
     }
 
     /// An entry is durable here.
     pub(crate) fn appended(&mut self, facts: &Facts, out: &mut Outbox, key: EntryKey) -> Next {
-        if let Some(round) = self.rounds.get_mut(&key.job) {
-            round.progress_at = facts.now;
+        if let Some(active) = self.active.get_mut(&key.job) {
+            active.progress_at = facts.now;
             // The entry has arrived. If other slots still miss it, the next worker reports that.
-            for gap in round.missing.iter_mut().filter(|gap| gap.edge == key.edge) {
+            for gap in active.missing.iter_mut().filter(|gap| gap.edge == key.edge) {
                 gap.coverage.remove(key.number);
             }
-            round.missing.retain(|gap| !gap.coverage.is_empty());
+            active.missing.retain(|gap| !gap.coverage.is_empty());
             self.drive(facts, out, key.job)
         } else if key.edge == Edge::JOB && facts.is_coordinator(key.job) {
             self.open(facts.now, key.job);
@@ -470,8 +471,8 @@ impl Coordination {
         if open && facts.is_coordinator(job) {
             self.open(facts.now, job);
         }
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        round.give_up_of(|node| facts.members.is_lost(node));
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        active.give_up_of(|node| facts.members.is_lost(node));
         self.drive(facts, out, job)
     }
 }

@@ -23,7 +23,7 @@ use crate::tables::waiting::Waiter;
 use crate::tables::{blocks, entries};
 
 impl Core {
-    /// The queue keeper sends the place of a job.
+    /// The admission controller sends the place of a job.
     pub(crate) fn on_admitted(&mut self, job: JobId, place: u32) {
         let next = self.coordination.on_admitted(&self.facts, &mut self.out, job, place);
         self.lead_coordination(next);

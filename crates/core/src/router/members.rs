@@ -119,8 +119,8 @@ impl Core {
         self.facts.look_for_absent();
         self.handoff.after_change(&self.facts);
         self.completion.after_change(&self.facts);
-        let new_keeper = self.queue.after_change(&self.facts);
-        self.coordination.report_after_change(&self.facts, &mut self.out, new_keeper);
+        let new_controller = self.queue.after_change(&self.facts);
+        self.coordination.report_after_change(&self.facts, &mut self.out, new_controller);
     }
 
     /// A peer may know this node before this node knows the peer. Its messages could not be

@@ -424,10 +424,10 @@ fn an_offer_is_made_again_until_it_is_answered() {
 }
 
 #[test]
-fn a_new_queue_keeper_admits_jobs_once_all_members_have_reported() {
-    let keeper = |live: &[NodeId]| ring::first_owner(ring::ADMISSION_KEY, live);
+fn a_new_admission_controller_admits_jobs_once_all_members_have_reported() {
+    let controller = |live: &[NodeId]| ring::first_owner(ring::ADMISSION_KEY, live);
     let names: Vec<_> = (0..100).map(|number| node(&format!("n{number}"))).collect();
-    let outranks = |other: &&NodeId| keeper(&[node("a"), **other]) == Some(**other);
+    let outranks = |other: &&NodeId| controller(&[node("a"), **other]) == Some(**other);
     let gone = names.iter().find(outranks).unwrap();
     let mut below = names.iter().filter(|other| !outranks(other));
     let (teller, silent) = (below.next().unwrap(), below.next().unwrap());
@@ -511,12 +511,12 @@ fn a_silent_upload_gives_its_place_up_and_gets_one_when_its_client_returns() {
     let live = |name: &String| [node("a"), node("b"), node(name)];
     let keeps =
         |name: &&String| ring::first_owner(ring::ADMISSION_KEY, &live(name)) == Some(node(name));
-    let keeper = names.iter().find(keeps).unwrap();
-    bench.sees(&["a", "b", keeper]);
-    bench.meets(keeper);
+    let controller = names.iter().find(keeps).unwrap();
+    bench.sees(&["a", "b", controller]);
+    bench.meets(controller);
     let job = bench.take_job();
     let place = |bench: &mut Bench, seq, place| {
-        bench.hear(keeper, seq, PeerMessage::Admitted { jobs: vec![(job, place)] });
+        bench.hear(controller, seq, PeerMessage::Admitted { jobs: vec![(job, place)] });
     };
     let reported = |bench: &Bench| {
         let reports = bench.sent.iter().filter_map(|(_, message, _)| match message {

@@ -133,7 +133,7 @@ impl Shared {
     }
 
     /// Checks a greeting, and reads the terms in its tail. `node` is the name in the certificate. The core
-    /// decides whether the terms fit: a link to a misfit stays up, so that both sides can say why.
+    /// decides whether the terms fit: a link to an incompatible member stays up, so that both sides can say why.
     pub(super) fn check(
         &self,
         (hello, tail): &(Hello, Bytes),

@@ -9,7 +9,7 @@ use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::stage::{Exchanged, StageMessage, Starvation};
 use cortado_protocol::{JobId, META_SLOT, NodeId, SlotSet};
 
-use super::round::Phase;
+use super::active_job::Phase;
 use super::schedule::Schedule;
 use super::{Coordination, Next, PROFILES, RETRY_AFTER};
 use crate::facts::Facts;
@@ -23,7 +23,7 @@ const RETAIN_EVERY: Duration = Duration::from_secs(2);
 
 impl Coordination {
     fn schedule(&mut self, job: JobId) -> Option<&mut Schedule> {
-        match &mut self.rounds.get_mut(&job)?.phase {
+        match &mut self.active.get_mut(&job)?.phase {
             Phase::Stages(schedule) => Some(schedule),
             _ => None,
         }
@@ -31,31 +31,31 @@ impl Coordination {
 
     /// Asks for the tasks that can begin.
     pub(super) fn ask_stages(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(round) = self.rounds.get_mut(&job).filter(|round| facts.now >= round.retry_at)
+        let Some(active) = self.active.get_mut(&job).filter(|active| facts.now >= active.retry_at)
         else {
             return;
         };
-        let Phase::Stages(schedule) = &mut round.phase else { return };
+        let Phase::Stages(schedule) = &mut active.phase else { return };
         if schedule.advance(facts, out) {
             // The nodes that are asked now report again what is missing.
-            round.missing.clear();
+            active.missing.clear();
         }
-        round.workers.extend(schedule.by_node().into_keys());
+        active.workers.extend(schedule.by_node().into_keys());
     }
 
     /// Tells the nodes that were asked for tasks which of them still count: now and then, and when the stages are over.
     pub(super) fn retain(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        let Some(round) = self.rounds.get_mut(&job).filter(|round| !round.workers.is_empty())
+        let Some(active) = self.active.get_mut(&job).filter(|active| !active.workers.is_empty())
         else {
             return;
         };
-        let mut wanted = match &round.phase {
-            Phase::Stages(_) if facts.now < round.retained_at + RETAIN_EVERY => return,
+        let mut wanted = match &active.phase {
+            Phase::Stages(_) if facts.now < active.retained_at + RETAIN_EVERY => return,
             Phase::Stages(schedule) => schedule.by_node(),
             _ => Default::default(),
         };
-        round.retained_at = facts.now;
-        round.workers.retain(|node| {
+        active.retained_at = facts.now;
+        active.workers.retain(|node| {
             let attempts = wanted.remove(node).unwrap_or_default();
             let has_any = !attempts.is_empty();
             out.send(*node, PeerMessage::Stage(job, StageMessage::Retain { attempts }));
@@ -168,8 +168,8 @@ impl Coordination {
         attempt: u64,
         missing: &[EdgeCoverage],
     ) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        let is_last = match &mut round.phase {
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        let is_last = match &mut active.phase {
             Phase::Collect { gather } => gather.take_if(|gather| *gather == attempt).map(|_| true),
             Phase::Copies(copies) => copies.incomplete(facts, attempt, facts.now + RETRY_AFTER),
             Phase::Stages(schedule) => {
@@ -181,15 +181,15 @@ impl Coordination {
         match is_last {
             None => return Next::Nothing,
             Some(false) => return self.drive(facts, out, job),
-            Some(true) => round.retry_at = facts.now + RETRY_AFTER,
+            Some(true) => active.retry_at = facts.now + RETRY_AFTER,
         }
         let is_news = |before: &EdgeCoverage, gap: &EdgeCoverage| {
             gap.edge == before.edge && !gap.slots.and(before.slots).is_empty()
         };
-        round.missing.retain(|before| !missing.iter().any(|gap| is_news(before, gap)));
-        round.missing.extend_from_slice(missing);
+        active.missing.retain(|before| !missing.iter().any(|gap| is_news(before, gap)));
+        active.missing.extend_from_slice(missing);
         // One message limits how much the client is asked for at a time.
-        round.missing = peer::first_page(std::mem::take(&mut round.missing));
+        active.missing = peer::first_page(std::mem::take(&mut active.missing));
         Next::News(job)
     }
 
@@ -213,6 +213,6 @@ impl Coordination {
 
     /// A peer was restarted: it has lost its requests and its outputs.
     pub(crate) fn after_restart(&mut self, peer: NodeId) {
-        self.rounds.values_mut().for_each(|round| round.give_up_of(|node| node == peer));
+        self.active.values_mut().for_each(|active| active.give_up_of(|node| node == peer));
     }
 }

@@ -1,4 +1,4 @@
-//! Places in the queue: what a coordinator reports to the queue keeper and answers to mappers.
+//! Places in the queue: what a coordinator reports to the admission controller and answers to mappers.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cortado_protocol::peer::{Admission, PeerMessage, PlaceWish};
 use cortado_protocol::{JobId, NodeId, Rules, frame};
 
-use super::round::Round;
+use super::active_job::ActiveJob;
 use super::{Coordination, Next};
 use crate::facts::Facts;
 use crate::jobs::log::{BoundPlan, JobLog};
@@ -17,28 +17,28 @@ use crate::streams::log::Sets;
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 impl Coordination {
-    /// Reports to the queue keeper which jobs hold a place or want one.
+    /// Reports to the admission controller which jobs hold a place or want one.
     pub(crate) fn report(&mut self, facts: &Facts, out: &mut Outbox) {
         let (now, idle) = (facts.now, facts.config.upload_idle);
-        let wish = |(job, round): (&JobId, &Round)| {
+        let wish = |(job, active): (&JobId, &ActiveJob)| {
             let log = facts.jobs.get(*job).filter(|_| !job.is_query())?;
             // Without a specification there is no time of submission, by which the queue is ordered.
             log.brief.as_ref().filter(|brief| !brief.is_stream)?;
-            let wants = log.ended().is_none() && !round.is_idle(now, idle, log);
+            let wants = log.ended().is_none() && !active.is_idle(now, idle, log);
             wants.then(|| PlaceWish {
                 job: *job,
-                client: round.client,
+                client: active.client,
                 submitted_ms: log.submitted_ms,
-                running: round.runs(),
+                running: active.runs(),
             })
         };
-        let jobs: Vec<_> = self.rounds.iter().filter_map(wish).collect();
+        let jobs: Vec<_> = self.active.iter().filter_map(wish).collect();
         if jobs.is_empty() && !self.reported_any {
             return;
         }
         self.reported_any = !jobs.is_empty();
         self.reported_at = now;
-        out.send(facts.queue_keeper(), PeerMessage::Admit { jobs });
+        out.send(facts.admission_controller(), PeerMessage::Admit { jobs });
     }
 
     pub(crate) fn tick_report(&mut self, facts: &Facts, out: &mut Outbox) {
@@ -47,15 +47,15 @@ impl Coordination {
         }
     }
 
-    /// The members changed, and perhaps the queue keeper with them.
+    /// The members changed, and perhaps the admission controller with them.
     pub(crate) fn report_after_change(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        new_keeper: bool,
+        new_controller: bool,
     ) {
-        // A new keeper waits for a report of every member, even an empty one.
-        self.reported_any |= new_keeper;
+        // A new controller waits for a report of every member, even an empty one.
+        self.reported_any |= new_controller;
         self.report(facts, out);
     }
 
@@ -68,8 +68,8 @@ impl Coordination {
         job: JobId,
         client: u64,
     ) -> Next {
-        if let Some(round) = self.rounds.get_mut(&job) {
-            (round.client, round.client_at) = (client, facts.now);
+        if let Some(active) = self.active.get_mut(&job) {
+            (active.client, active.client_at) = (client, facts.now);
         }
         self.tell_mapper(facts, out, from, job)
     }
@@ -87,13 +87,13 @@ impl Coordination {
         let (admission, tail) = if let Some(error) = ended {
             (Admission::Ended(error), Bytes::new())
         } else if let Some(plan) = plan.filter(|_| facts.is_coordinator(job)) {
-            let round = self.open(facts.now, job);
-            let place = if plan.stream.is_some() { Some(0) } else { round.place };
+            let active = self.open(facts.now, job);
+            let place = if plan.stream.is_some() { Some(0) } else { active.place };
             match place {
                 Some(0) => running(&plan),
                 Some(position) => (Admission::Queued { position }, Bytes::new()),
                 None => {
-                    round.wanted_by.insert(to);
+                    active.wanted_by.insert(to);
                     return self.drive(facts, out, job);
                 }
             }
@@ -104,7 +104,7 @@ impl Coordination {
         Next::Nothing
     }
 
-    /// The queue keeper has given the job a place.
+    /// The admission controller has given the job a place.
     pub(crate) fn on_admitted(
         &mut self,
         facts: &Facts,
@@ -112,15 +112,15 @@ impl Coordination {
         job: JobId,
         place: u32,
     ) -> Next {
-        let Some(round) = self.rounds.get_mut(&job) else { return Next::Nothing };
-        if round.is_queued() {
-            round.client_at = facts.now;
+        let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
+        if active.is_queued() {
+            active.client_at = facts.now;
         }
         // A running job never returns to the queue.
-        if round.place != Some(0) {
-            round.place = Some(place);
+        if active.place != Some(0) {
+            active.place = Some(place);
         }
-        for mapper in std::mem::take(&mut round.wanted_by) {
+        for mapper in std::mem::take(&mut active.wanted_by) {
             let next = self.tell_mapper(facts, out, mapper, job);
             debug_assert!(
                 matches!(next, Next::Nothing),

@@ -9,12 +9,12 @@ use crate::facts::Facts;
 impl Coordination {
     /// Gives a query its place; the oldest one is next. Returns whether it runs. A result that is held takes a place, too.
     pub(super) fn admit_query(&mut self, facts: &Facts, job: JobId) -> bool {
-        if self.rounds.get(&job).is_some_and(|round| round.runs()) {
+        if self.active.get(&job).is_some_and(|active| active.runs()) {
             return true;
         }
         let open =
             facts.jobs.queries().filter(|(other, log)| *other != job && log.ended().is_none());
-        let runs = |other| self.rounds.get(&other).is_some_and(|round| round.runs());
+        let runs = |other| self.active.get(&other).is_some_and(|active| active.runs());
         let before =
             self.held.len() + open.filter(|(other, _)| *other < job || runs(*other)).count();
         let place = (before as u32 + 1).saturating_sub(facts.config.max_running_jobs);

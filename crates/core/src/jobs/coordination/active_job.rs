@@ -36,7 +36,7 @@ pub(crate) enum Phase {
     Ended,
 }
 
-pub(crate) struct Round {
+pub(crate) struct ActiveJob {
     /// Place in the queue: 0 runs.
     pub(crate) place: Option<u32>,
     /// Hash of the name of the client that sent batches last; 0 if none is known.
@@ -62,7 +62,7 @@ pub(crate) struct Round {
     pub(crate) lack: Option<(NodeId, NotStored, Duration)>,
 }
 
-impl Round {
+impl ActiveJob {
     pub(crate) fn new(now: Duration) -> Self {
         Self {
             place: None,
