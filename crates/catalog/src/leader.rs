@@ -20,7 +20,7 @@ const CHOOSE_EVERY: Duration = Duration::from_millis(40);
 const CLOSE: u64 = 16;
 
 /// The request of a node.
-struct PendingRequest {
+struct Request {
     id: u64,
     /// The end of the log with its changes.
     index: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Leader {
     since: Duration,
     /// The voter id with which each member has answered last, and when.
     heard: BTreeMap<NodeId, (VoterId, Duration)>,
-    asked: BTreeMap<NodeId, PendingRequest>,
+    asked: BTreeMap<NodeId, Request>,
     round: u64,
     /// The last round that each voter has confirmed.
     confirmed: BTreeMap<VoterId, u64>,
@@ -68,10 +68,8 @@ impl Leader {
     ) {
         self.round += 1;
         if !self.has(node, id) {
-            self.asked.insert(
-                node,
-                PendingRequest { id, index: log.last().index, round: Some(self.round) },
-            );
+            self.asked
+                .insert(node, Request { id, index: log.last().index, round: Some(self.round) });
         }
         let config = log.config();
         let voters = config.voters_among(&view.reachable);
@@ -85,7 +83,7 @@ impl Leader {
     pub(crate) fn answer_when_applied(&mut self, log: &Log, node: NodeId, id: u64) {
         let earlier = self.asked.get(&node).filter(|asked| asked.id == id);
         let index = earlier.map_or(log.last().index, |asked| asked.index);
-        self.asked.insert(node, PendingRequest { id, index, round: None });
+        self.asked.insert(node, Request { id, index, round: None });
     }
 
     /// Whether the log has the changes of this request already.
@@ -95,7 +93,7 @@ impl Leader {
 
     /// Answers the requests that are confirmed and applied.
     pub(crate) fn answer(&mut self, log: &Log, out: &mut Outgoing) {
-        let is_due = |_: &NodeId, asked: &mut PendingRequest| {
+        let is_due = |_: &NodeId, asked: &mut Request| {
             asked.index <= log.applied().position.index
                 && log
                     .config()
@@ -103,9 +101,7 @@ impl Leader {
         };
         let due = self.asked.extract_if(.., is_due);
         out.extend(
-            due.map(|(node, PendingRequest { id, index, .. })| {
-                (node, Message::Answer { id, index })
-            }),
+            due.map(|(node, Request { id, index, .. })| (node, Message::Answer { id, index })),
         );
     }
 

@@ -255,7 +255,7 @@ impl Stream {
             filter: Arc::clone(&compacting.rows),
             fence: state.fence(),
             until_ms,
-            bytes: facts.config.memory.round_part,
+            bytes: facts.config.memory.round_entry,
         };
         self.begin_step(facts, out, job, parts.into_iter().map(whole).collect());
         self.run_step(out, job, StreamTask::Archive(Box::new(archiving)));

@@ -205,13 +205,13 @@ impl Reads {
         None
     }
 
-    /// A worker sends a part of a slot's events.
+    /// A worker sends a chunk of a slot's events.
     pub(super) fn on_output(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (job, attempt, slot): (JobId, u64, Slot),
-        part: (u32, u32),
+        chunk: (u32, u32),
         bytes: &Bytes,
     ) {
         for read in self.all.values_mut().filter(|read| read.job == job) {
@@ -221,7 +221,7 @@ impl Reads {
             {
                 holders.entry(slot).or_default().insert(asked.node);
             }
-            read.slots.take(attempt, slot, part, bytes.clone());
+            read.slots.take(attempt, slot, chunk, bytes.clone());
         }
         self.finish(facts, out);
     }

@@ -39,11 +39,11 @@ impl Stream {
         out: &mut Outbox,
         job: JobId,
         late: LateEvents,
-        parts: Vec<(Slot, Bytes)>,
+        outputs: Vec<(Slot, Bytes)>,
     ) {
-        let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
+        let (plan, entry_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_entry);
         let (cut, until_ms) = (self.state.cut(), self.state.until_ms());
-        let input = Box::new(LateInput { plan, cut, until_ms, late, parts, part_bytes });
+        let input = Box::new(LateInput { plan, cut, until_ms, late, outputs, entry_bytes });
         self.run_step(out, job, StreamTask::Late(input));
     }
 }

@@ -249,19 +249,19 @@ impl Streams {
         self.ended.values_mut().for_each(|ended| ended.comparison.after_restart(peer));
     }
 
-    /// A worker sends a part of a slot's output, or has closed the gaps of the meta slot.
+    /// A worker sends a chunk of a slot's output, or has closed the gaps of the meta slot.
     pub(crate) fn on_output(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (job, attempt, slot): (JobId, u64, Slot),
-        part: (u32, u32),
+        chunk: (u32, u32),
         bytes: &Bytes,
     ) -> Next {
-        if self.pages.on_output(out, (attempt, slot), part, bytes) {
+        if self.pages.on_output(out, (attempt, slot), chunk, bytes) {
             return Next::Nothing;
         }
-        self.reads.on_output(facts, out, (job, attempt, slot), part, bytes);
+        self.reads.on_output(facts, out, (job, attempt, slot), chunk, bytes);
         let has_searched = !self.reads.searched.is_empty();
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
@@ -277,7 +277,7 @@ impl Streams {
                 else {
                     return Next::Nothing;
                 };
-                round.take(attempt, slot, part, bytes.clone());
+                round.take(attempt, slot, chunk, bytes.clone());
                 if round.asked.contains_key(&attempt) {
                     return Next::Nothing;
                 }
@@ -382,7 +382,7 @@ impl Streams {
                 }
             }
             TaskOutput::Stream(StreamOutput::Unfinished(rounds)) => {
-                stream.state.await_parts(&rounds)
+                stream.state.await_entries(&rounds)
             }
             TaskOutput::Stream(StreamOutput::Absorbed(round, absorbed)) => {
                 stream.on_absorbed(facts, job, round, *absorbed)

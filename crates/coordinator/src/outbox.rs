@@ -148,10 +148,8 @@ impl Stream {
                 outbox.fenced_at.is_none_or(|end| self.has_read(end))
             }
             _ => {
-                out.request(
-                    job,
-                    InternalRequest::Raise(Fence { retiring, ..self.fence(facts, job) }),
-                );
+                let fence = Fence { retiring, ..self.fence(facts, job) };
+                out.request(job, InternalRequest::Raise(fence));
                 false
             }
         }

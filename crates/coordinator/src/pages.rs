@@ -50,16 +50,16 @@ impl Pages {
         }
     }
 
-    /// A host sends a part of an output; returns whether that is for a client.
+    /// A host sends a chunk of an output; returns whether that is for a client.
     pub(super) fn on_output(
         &mut self,
         out: &mut Outbox,
         (attempt, slot): (u64, Slot),
-        part: (u32, u32),
+        chunk: (u32, u32),
         bytes: &Bytes,
     ) -> bool {
         let Some(read) = self.0.get_mut(&attempt) else { return false };
-        read.round.take(attempt, slot, part, bytes.clone());
+        read.round.take(attempt, slot, chunk, bytes.clone());
         if let Some((response, tail)) = read.round.outputs().ok().and_then(|mut all| all.pop()) {
             out.answer(read.origin, response, tail);
             self.0.remove(&attempt);

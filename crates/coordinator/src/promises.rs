@@ -66,7 +66,7 @@ impl Retiring {
         reading::lacks(facts, job, (Edge::JOB, self.publishers.clone()))
     }
 
-    /// Output batches that members hold and this coordinator has not read. A round whose last part no member
+    /// Output batches that members hold and this coordinator has not read. A round whose last entry no member
     /// holds is not among them: it can't be finished any more, or has no window that is to be retired.
     pub(super) fn unread(&self, state: &State) -> impl Iterator<Item = (Edge, Coverage)> {
         let outputs = self.outputs.iter().map(|(edge, end)| (*edge, state.read_of(*edge), *end));

@@ -228,7 +228,7 @@ impl Flight {
         );
     }
 
-    /// If this node owns the only block of a commit, it saves the session a round running.
+    /// If this node owns the only block of a commit, it saves the session a round trip.
     fn owner_of(&self, facts: &Facts, block: &Wanted) -> Option<NodeId> {
         let (placement, (_, home)) = (facts.placement(block.part), block.first()?);
         let is_near =
@@ -255,11 +255,7 @@ impl Flight {
             last: false,
         };
         let owner = facts.jobs[job].brief.as_ref().map_or("", |brief| brief.owner()).to_owned();
-        RelayTask {
-            owner,
-            block: (!self.commit.is_skipped).then_some(block),
-            head,
-            number: at.number,
-        }
+        let block = (!self.commit.is_skipped).then_some(block);
+        RelayTask { owner, block, head, number: at.number }
     }
 }

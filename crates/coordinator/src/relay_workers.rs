@@ -31,7 +31,7 @@ pub(super) struct RelayTask {
 }
 
 /// A task in progress.
-struct Running {
+struct Sending {
     origin: Origin,
     job: JobId,
     task: RelayTask,
@@ -42,7 +42,7 @@ struct Running {
 
 /// The tasks of this node, by the tickets of their requests.
 #[derive(Default)]
-pub(super) struct RelayWorkers(BTreeMap<u64, Running>);
+pub(super) struct RelayWorkers(BTreeMap<u64, Sending>);
 
 impl RelayWorkers {
     /// Takes an encoded [`RelayTask`].
@@ -55,24 +55,19 @@ impl RelayWorkers {
         task: &[u8],
     ) {
         if let Ok(task) = frame::from_postcard(task) {
-            self.read(
-                out,
-                Running { origin, job, task, read: Vec::new(), until: facts.now + TIMEOUT },
-            );
+            let until = facts.now + TIMEOUT;
+            self.read(out, Sending { origin, job, task, read: Vec::new(), until });
         }
     }
 
-    fn read(&mut self, out: &mut Outbox, running: Running) {
-        let Some(block) = running.task.block.clone() else {
-            return self.send(out, running, Bytes::new());
+    fn read(&mut self, out: &mut Outbox, sending: Sending) {
+        let Some(block) = sending.task.block.clone() else {
+            return self.send(out, sending, Bytes::new());
         };
-        let (ticket, wanted) =
-            (out.internal_ticket(), Wanted { offset: running.read.len(), ..block });
-        out.request(
-            running.job,
-            InternalRequest::Read(ticket, running.caller(Role::Client), wanted),
-        );
-        self.0.insert(ticket, running);
+        let wanted = Wanted { offset: sending.read.len(), ..block };
+        let (ticket, caller) = (out.internal_ticket(), sending.caller(Role::Client));
+        out.request(sending.job, InternalRequest::Read(ticket, caller, wanted));
+        self.0.insert(ticket, sending);
     }
 
     /// Takes a piece of a block.
@@ -82,48 +77,46 @@ impl RelayWorkers {
         ticket: u64,
         pieces: Result<Bytes, ClientError>,
     ) {
-        let Some(mut running) = self.0.remove(&ticket) else { return };
+        let Some(mut sending) = self.0.remove(&ticket) else { return };
         let piece = pieces
             .as_ref()
             .ok()
             .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
         if let Some(Piece { bytes, is_last, .. }) = piece {
-            running.read.extend_from_slice(&bytes);
+            sending.read.extend_from_slice(&bytes);
             if !is_last {
-                return self.read(out, running);
+                return self.read(out, sending);
             }
-            if let Some(payload) = unpack_text(&std::mem::take(&mut running.read).into()) {
-                return self.send(out, running, payload.into());
+            if let Some(payload) = unpack_text(&std::mem::take(&mut sending.read).into()) {
+                return self.send(out, sending, payload.into());
             }
         }
         let why = pieces.err().unwrap_or_else(|| ClientError::bad_input("a block has no events"));
-        running.answer(out, &BatchOutcome::Refused(why));
+        sending.answer(out, &BatchOutcome::Refused(why));
     }
 
-    fn send(&mut self, out: &mut Outbox, running: Running, payload: Bytes) {
-        let (ticket, RelayTask { head, number, .. }) = (out.internal_ticket(), &running.task);
+    fn send(&mut self, out: &mut Outbox, sending: Sending, payload: Bytes) {
+        let (ticket, RelayTask { head, number, .. }) = (out.internal_ticket(), &sending.task);
         let header =
             BatchHeader::of_events(head.clone(), *number, content_hash(&payload), 0).sparse();
-        out.request(
-            running.job,
-            InternalRequest::Send(ticket, running.caller(Role::Admin), header, payload),
-        );
-        self.0.insert(ticket, running);
+        let caller = sending.caller(Role::Admin);
+        out.request(sending.job, InternalRequest::Send(ticket, caller, header, payload));
+        self.0.insert(ticket, sending);
     }
 
     /// Takes the outcome of a batch.
     pub(super) fn on_sent(&mut self, out: &mut Outbox, ticket: u64, outcome: &BatchOutcome) {
-        if let Some(running) = self.0.remove(&ticket) {
-            running.answer(out, outcome);
+        if let Some(sending) = self.0.remove(&ticket) {
+            sending.answer(out, outcome);
         }
     }
 
     pub(super) fn tick(&mut self, now: Duration) {
-        self.0.retain(|_, running| now < running.until);
+        self.0.retain(|_, sending| now < sending.until);
     }
 }
 
-impl Running {
+impl Sending {
     /// The stream's keeper. It reads only its own blocks, but what is committed is sent whoever owns the stream by now.
     fn caller(&self, role: Role) -> Caller {
         Caller::new(&*self.task.owner, role)

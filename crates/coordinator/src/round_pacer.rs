@@ -10,7 +10,7 @@ use cortado_stream::WindowKey;
 
 /// Pause between two rounds. The rest of a sweep does not wait for it, nor does the first revision of a window.
 pub(super) const ROUND_EVERY: Duration = Duration::from_millis(100);
-/// A round of several parts is followed by as many pauses, up to this number. Otherwise a trickle of late events
+/// A round of several entries is followed by as many pauses, up to this number. Otherwise a trickle of late events
 /// would write a large window again and again.
 const MOST_PAUSES: u64 = 20;
 

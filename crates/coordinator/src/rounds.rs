@@ -1,4 +1,4 @@
-//! A round: lets the slots fold closed windows, makes the rows, and writes them part by part.
+//! A round: lets the slots fold closed windows, makes the rows, and writes them entry by entry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -86,11 +86,11 @@ impl Stream {
             return;
         }
         if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
-            let parts = slots.done.into_iter().collect();
+            let outputs = slots.done.into_iter().collect();
             match then {
-                Folded::Round(round) => self.publish(facts, out, job, *round, parts),
-                Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, parts),
-                Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
+                Folded::Round(round) => self.publish(facts, out, job, *round, outputs),
+                Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, outputs),
+                Folded::Late(late) => self.tell_late(facts, out, job, late, outputs),
             }
         }
     }
@@ -101,7 +101,7 @@ impl Stream {
         out: &mut Outbox,
         job: JobId,
         round: Round,
-        parts: Vec<(Slot, Bytes)>,
+        outputs: Vec<(Slot, Bytes)>,
     ) {
         let fresh = facts.located(job, round.fresh.iter(), SlotSet::META);
         let batches = round.fresh.iter().map(|(_, coverage)| coverage.count()).sum::<u64>();
@@ -109,9 +109,9 @@ impl Stream {
             return self.start_over(facts.now, job, "batches with dead letters are missing here");
         }
         let Round { cut, wanted, known, .. } = round;
-        let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
+        let (plan, entry_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_entry);
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
-        let input = RoundInput { plan, cut, wanted, parts, fresh, sets, known, part_bytes };
+        let input = RoundInput { plan, cut, wanted, outputs, fresh, sets, known, entry_bytes };
         self.make(facts, out, job, Box::new(input));
     }
 
@@ -160,7 +160,7 @@ impl Stream {
 
     /// Encodes and writes a batch that no task has made.
     pub(super) fn write_batch(&mut self, facts: &Facts, job: JobId, batch: OutputBatch) {
-        self.write(job, EncodedRound::new(batch, facts.config.memory.round_part));
+        self.write(job, EncodedRound::new(batch, facts.config.memory.round_entry));
     }
 
     /// Writes a round as the next entries of this node's edge.
@@ -171,7 +171,7 @@ impl Stream {
         self.step = Step::Write { entry, first, rest, batch: Box::new(batch), sent: false };
     }
 
-    /// The entry that was being written is on W disks: goes on with the next part, or takes the round in.
+    /// The entry that was being written is on W disks: goes on with the next entry, or takes the round in.
     pub(super) fn written(&mut self, facts: &Facts, out: &mut Outbox) {
         let Step::Write { entry, first, mut rest, batch, .. } =
             std::mem::replace(&mut self.step, Step::Idle)
@@ -180,8 +180,8 @@ impl Stream {
         };
         let (key, now) = (entry.head.key, facts.now);
         self.trouble = None;
-        if let Some(part) = rest.next() {
-            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, part);
+        if let Some(next) = rest.next() {
+            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, next);
             self.step = Step::Write { entry, first, rest, batch, sent: false };
             return;
         }

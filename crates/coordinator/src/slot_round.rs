@@ -51,10 +51,10 @@ pub(crate) struct SlotRound {
     pub(crate) open: SlotSet,
     pub(crate) asked: BTreeMap<u64, WorkRequest>,
     pub(crate) turns: Turns,
-    /// Parts of outputs, by attempt and slot.
-    parts: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
+    /// Chunks of outputs, by attempt and slot.
+    chunks: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
     pub(crate) done: BTreeMap<Slot, Bytes>,
-    /// Bytes of the parts and of the complete outputs.
+    /// Bytes of the chunks and of the complete outputs.
     pub(crate) bytes: usize,
     pub(crate) total: u32,
     began: Option<Duration>,
@@ -73,7 +73,7 @@ impl SlotRound {
         Self { wanted, ..Self::new(Work::Windows, slots) }
     }
 
-    /// A fold for the views of a stream. Without a destination, its data is a part of the outputs.
+    /// A fold for the views of a stream. Without a destination, its data is in the outputs.
     pub(crate) fn views(slots: SlotSet, request: &FoldRequest, to: Option<Destination>) -> Self {
         match to {
             Some(to) => Self {
@@ -157,7 +157,7 @@ impl SlotRound {
     }
 
     fn new(work: Work, open: SlotSet) -> Self {
-        let (asked, parts, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (asked, chunks, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (turns, total) = (Turns::default(), open.len() as u32);
         let (began, slow_at) = (None, None);
         let (bytes, wanted) = (0, Bytes::new());
@@ -167,7 +167,7 @@ impl SlotRound {
             open,
             asked,
             turns,
-            parts,
+            chunks,
             done,
             bytes,
             total,
@@ -209,31 +209,33 @@ impl SlotRound {
         .collect()
     }
 
-    pub(crate) fn take(&mut self, attempt: u64, slot: Slot, part: (u32, u32), bytes: Bytes) {
-        let (part, parts) = (part.0 as usize, part.1 as usize);
+    pub(crate) fn take(&mut self, attempt: u64, slot: Slot, chunk: (u32, u32), bytes: Bytes) {
+        let (chunk, chunks) = (chunk.0 as usize, chunk.1 as usize);
         let asked = self.asked.get(&attempt);
-        if asked.is_none_or(|asked| !asked.slots.contains(slot)) || part >= parts || parts > 1 << 16
+        if asked.is_none_or(|asked| !asked.slots.contains(slot))
+            || chunk >= chunks
+            || chunks > 1 << 16
         {
             return;
         }
-        let received = self.parts.entry((attempt, slot)).or_default();
-        received.resize(parts, None);
+        let received = self.chunks.entry((attempt, slot)).or_default();
+        received.resize(chunks, None);
         self.bytes += bytes.len();
-        let before = received[part].replace(bytes);
+        let before = received[chunk].replace(bytes);
         self.bytes -= before.map_or(0, |before| before.len());
         if received.iter().any(Option::is_none) {
             return;
         }
-        let mut received = self.parts.remove(&(attempt, slot)).unwrap_or_default();
+        let mut received = self.chunks.remove(&(attempt, slot)).unwrap_or_default();
         let whole = if let [Some(only)] = &mut received[..] {
             std::mem::take(only)
         } else {
             let mut whole = BytesMut::new();
-            received.iter().flatten().for_each(|part| whole.extend_from_slice(part));
+            received.iter().flatten().for_each(|chunk| whole.extend_from_slice(chunk));
             whole.freeze()
         };
-        // The parts of other workers' outputs are not needed any more.
-        self.drop_parts(|(_, other)| other == slot);
+        // The chunks of other workers' outputs are not needed any more.
+        self.drop_chunks(|(_, other)| other == slot);
         for asked in self.asked.values_mut() {
             asked.slots = asked.slots.minus(SlotSet::one(slot));
         }
@@ -247,9 +249,9 @@ impl SlotRound {
     /// be the only one that can complete them.
     pub(crate) fn pass_on(&mut self, attempt: u64, missing: &[EdgeCoverage]) -> Option<SlotSet> {
         let asked = self.asked.get(&attempt)?.slots;
-        let lacked = missing.iter().fold(SlotSet::EMPTY, |all, part| all.or(part.slots)).and(asked);
+        let lacked = missing.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots)).and(asked);
         // A worker without the specification can do nothing.
-        let nothing_works = missing.iter().any(|part| part.edge == Edge::JOB);
+        let nothing_works = missing.iter().any(|gap| gap.edge == Edge::JOB);
         let slots = if nothing_works || lacked.is_empty() { asked } else { lacked };
         self.turns.pass_on(slots);
         self.give_up(attempt);
@@ -266,12 +268,12 @@ impl SlotRound {
         self.open = self.open.minus(slots);
         self.asked.values_mut().for_each(|asked| asked.slots = asked.slots.minus(slots));
         self.asked.retain(|_, asked| !asked.slots.is_empty());
-        self.drop_parts(|(_, slot)| slots.contains(slot));
+        self.drop_chunks(|(_, slot)| slots.contains(slot));
     }
 
     /// Gives up an attempt; its slots are asked for again.
     pub(crate) fn give_up(&mut self, attempt: u64) -> bool {
-        self.drop_parts(|(share, _)| share == attempt);
+        self.drop_chunks(|(share, _)| share == attempt);
         let was_asked = self.asked.remove(&attempt).is_some();
         self.is_broken |= was_asked && self.exclusive.is_some();
         was_asked
@@ -286,10 +288,13 @@ impl SlotRound {
         }
     }
 
-    fn drop_parts(&mut self, which: impl Fn((u64, Slot)) -> bool) {
-        let dropped = self.parts.extract_if(.., |share, _| which(*share));
-        self.bytes -=
-            dropped.flat_map(|(_, parts)| parts).flatten().map(|part| part.len()).sum::<usize>();
+    fn drop_chunks(&mut self, which: impl Fn((u64, Slot)) -> bool) {
+        let dropped = self.chunks.extract_if(.., |share, _| which(*share));
+        self.bytes -= dropped
+            .flat_map(|(_, chunks)| chunks)
+            .flatten()
+            .map(|chunk| chunk.len())
+            .sum::<usize>();
     }
 
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
@@ -406,7 +411,7 @@ mod tests {
         ask(&mut round, 3, "c", &[2, 3], true);
         assert_eq!(round.take_slow(slow_at), [], "no third one");
 
-        // Parts of different workers are not mixed, and parts that arrive after the output are
+        // Chunks of different workers are not mixed, and chunks that arrive after the output are
         // ignored.
         round.take(2, Slot(2), (0, 2), Bytes::from_static(b"b"));
         round.take(3, Slot(2), (1, 2), Bytes::from_static(b"d"));
@@ -415,7 +420,7 @@ mod tests {
         assert_eq!(round.done[&Slot(2)], "cd");
         round.take(2, Slot(2), (1, 2), Bytes::from_static(b"b"));
         assert_eq!(round.done[&Slot(2)], "cd");
-        assert!(round.parts.is_empty());
+        assert!(round.chunks.is_empty());
         // The slow worker may still be the first to answer the other slots.
         round.take(2, Slot(3), (0, 1), Bytes::from_static(b"b"));
         assert!(round.open.is_empty() && round.asked.is_empty());

@@ -150,12 +150,10 @@ impl Stream {
             {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
                 let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
-                let pinned_cut = is_pinned.then(|| self.pinned_cut(manifest, &pinned));
+                let pin = is_pinned.then(|| self.cut_of(manifest, &pinned));
                 let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
                 let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
-                pinned_cut
-                    .into_iter()
-                    .for_each(|pinned_cut| self.pinned_cuts.keep(facts.now, id, pinned_cut));
+                pin.into_iter().for_each(|pin| self.pinned_cuts.keep(facts.now, id, pin));
             }
         }
     }
@@ -181,7 +179,7 @@ impl Stream {
     }
 
     /// What [`Stream::narrow`] needs of a snapshot that was just taken.
-    fn pinned_cut(
+    fn cut_of(
         &self,
         manifest: Option<&Manifest>,
         Pinned { snapshot, cut, .. }: &Pinned,
@@ -203,13 +201,12 @@ impl Stream {
         snapshot: u64,
         times: &Range<i64>,
     ) -> Option<Snapshot> {
-        let pinned_cut = self.pinned_cuts.get(snapshot).filter(|pinned_cut| {
-            pinned_cut.checkpoint == self.state.checkpoint_ballot()
-                && self.state.cut().contains(&pinned_cut.cut)
+        let pin = self.pinned_cuts.get(snapshot).filter(|pin| {
+            pin.checkpoint == self.state.checkpoint_ballot() && self.state.cut().contains(&pin.cut)
         })?;
-        let events = self.events_snapshot(log, &pinned_cut.cut, times, pinned_cut.from_ms);
+        let events = self.events_snapshot(log, &pin.cut, times, pin.from_ms);
         let counted = if self.plan.has_columns() {
-            pinned_cut.counted_in(&events.times)
+            pin.counted_in(&events.times)
         } else {
             self.state.index.valid_in(&events.times)
         };

@@ -100,7 +100,7 @@ pub(super) struct State {
     delivered: BTreeMap<String, Cursor>,
     /// Output batches that were read, by edge: a gap-free prefix.
     pub(super) outputs: BTreeMap<Edge, u64>,
-    /// The last numbers of rounds that lack parts here, by their edges and first numbers.
+    /// The last numbers of rounds that lack entries here, by their edges and first numbers.
     unfinished: BTreeMap<(Edge, u64), u64>,
     /// The rounds that the checkpoint has ruled out, and the first one that was met on each edge.
     fence: Option<Arc<Fence>>,

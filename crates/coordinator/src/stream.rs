@@ -168,7 +168,7 @@ pub(super) enum Step {
         entry: Entry,
         sent: bool,
     },
-    /// A part is replicated, and then the `rest`.
+    /// An entry is replicated, and then the `rest`.
     Store {
         entry: Entry,
         rest: Vec<Entry>,

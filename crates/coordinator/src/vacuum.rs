@@ -127,8 +127,8 @@ impl Vacuums {
         if outbox.is_some_and(|outbox| {
             outbox.status.end.is_some() && outbox.status.fence.purged < purged
         }) {
-            return out
-                .request(job, InternalRequest::Raise(Fence { purged, taken, ..Fence::default() }));
+            let fence = Fence { purged, taken, ..Fence::default() };
+            return out.request(job, InternalRequest::Raise(fence));
         }
         if poll.open(facts).iter().any(|node| facts.members.is_reachable(*node))
             && poll.age(facts) < PURGE_PATIENCE

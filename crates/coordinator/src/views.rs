@@ -1,7 +1,7 @@
 //! Maintains the views of a stream with columns. The coordinator plans all work on them, and the hosts of their shards do it.
 //!
-//! Folds are [pipelined](pipeline). Merges and sweeps are [background tasks](crate::state::background), which run beside the folds. Only what they write
-//! to the coordinator's edge takes a step of the stream.
+//! Folds are [pipelined](pipeline). Merges and sweeps are [background tasks](crate::state::background), which run
+//! beside the folds. Only what they write to the coordinator's edge takes a step of the stream.
 
 use bytes::Bytes;
 use cortado_core::coordinator::{

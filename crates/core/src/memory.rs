@@ -48,7 +48,7 @@ pub struct Budget {
     /// For what the coordinators of streams know of their windows. Beyond it, the largest streams take no events.
     pub streams: usize,
     /// For one entry of a stream's round. A larger round has several.
-    pub round_part: usize,
+    pub round_entry: usize,
     /// For the plans and file lists of all jobs.
     pub jobs: usize,
     /// For the index of the log. Beyond it, no new batches are stored.
@@ -81,12 +81,12 @@ impl Budget {
 
     /// For the events of one fold into views, as they were sent.
     pub fn view_fold(&self) -> u64 {
-        (8 * self.round_part).min(self.streams / 4) as u64
+        (8 * self.round_entry).min(self.streams / 4) as u64
     }
 
     /// For the runs of one stream's views that are not in the log.
     pub fn view_runs(&self) -> u64 {
-        (4 * self.round_part).min(self.streams / 16) as u64
+        (4 * self.round_entry).min(self.streams / 16) as u64
     }
 
     /// For the runs in memory that snapshots keep.
@@ -102,12 +102,12 @@ impl Budget {
     /// The batches of a stream at which a compaction begins. They take an eighth of the index, and a query reads them
     /// one by one.
     pub fn stream_tail(&self) -> u64 {
-        (self.index / 320).min(self.round_part / 64).max(4) as u64
+        (self.index / 320).min(self.round_entry / 64).max(4) as u64
     }
 
     /// For a segment of a view, and for the rows of a page.
     pub fn view_step(&self) -> usize {
-        (self.round_part / 8).max(1)
+        (self.round_entry / 8).max(1)
     }
 
     /// Whether a batch of so many bytes may wait: for other batches, or for the views of its stream. A post does not.
@@ -127,7 +127,7 @@ impl Budget {
             output_part: CHUNK_BYTES,
             task: TASK,
             streams: memory / 4,
-            round_part: CLIENT_FRAME_BYTES / 2,
+            round_entry: CLIENT_FRAME_BYTES / 2,
             jobs: memory / 8,
             index: part,
             link: part.clamp(PEER_FRAME_BYTES, LINK),

@@ -20,7 +20,7 @@ pub(crate) const RECORD_BYTES: usize = 12;
 #[derive(Default)]
 pub(crate) struct Group {
     pub(crate) key: Vec<u8>,
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<PaneState>,
     states: Vec<u8>,
     merged: Vec<u8>,
     /// The stamp and the bytes of its latest digest.
@@ -28,7 +28,7 @@ pub(crate) struct Group {
 }
 
 /// A record of a group.
-pub(crate) struct Part {
+pub(crate) struct PaneState {
     pub(crate) pane: i64,
     pub(crate) stamp: u64,
     state: Range<usize>,
@@ -52,7 +52,7 @@ impl Group {
         }
         let start = self.states.len();
         self.states.extend_from_slice(state);
-        self.parts.push(Part { pane, stamp, state: start..self.states.len() });
+        self.parts.push(PaneState { pane, stamp, state: start..self.states.len() });
     }
 
     /// Adds the records of its key at a cursor, and moves the cursor behind them.
@@ -97,7 +97,7 @@ impl Group {
         }
         parts.sort_unstable_by_key(|part| (part.pane, part.state.len()));
         let mut rest = &parts[..];
-        while let Some(&Part { pane, ref state, .. }) = rest.first() {
+        while let Some(&PaneState { pane, ref state, .. }) = rest.first() {
             let mut bytes = state.len();
             let more = rest[1..].iter().take_while(|part| {
                 bytes += part.state.len();
@@ -115,7 +115,7 @@ impl Group {
 }
 
 fn merge(
-    parts: &[Part],
+    parts: &[PaneState],
     states: &[u8],
     merger: &mut Merger<'_>,
     out: &mut Vec<u8>,

@@ -6,12 +6,12 @@ use cortado_protocol::Slot;
 use cortado_stream::{Dedup, Facts, Input, Sighting, Sink, StreamPlan, Worker};
 
 use crate::request::Request;
-use crate::shape::Parts;
+use crate::shape::Partials;
 use crate::texts::EventTexts;
 use crate::totals::join;
 use crate::wanted::Wanted;
 
-/// Folds windows: for each slot its part of each window, in the order in which they are wanted.
+/// Folds windows: for each slot its partial result of each window, in the order in which they are wanted.
 ///
 /// # Errors
 /// If a batch can't be read.
@@ -41,8 +41,8 @@ struct Windows<'w>(&'w Request<'w>);
 #[derive(Default)]
 struct SlotState {
     group: EventTexts,
-    /// The parts of the groups so far.
-    parts: Vec<Bytes>,
+    /// The partials of the groups so far.
+    partials: Vec<Bytes>,
 }
 
 impl Sink for Windows<'_> {
@@ -55,18 +55,18 @@ impl Sink for Windows<'_> {
 
     fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
         let group = std::mem::take(&mut state.group);
-        let mut parts = Parts::new(self.0, &group);
-        dedup.histories().for_each(|history| parts.add(history, dedup));
-        state.parts.push(parts.encode());
-        // Groups repeat their keys, so their parts are joined whenever they have doubled.
-        if state.parts.iter().map(Bytes::len).sum::<usize>() > 2 * state.parts[0].len() {
-            state.parts = vec![self.finish(std::mem::take(state))?];
+        let mut partials = Partials::new(self.0, &group);
+        dedup.histories().for_each(|history| partials.add(history, dedup));
+        state.partials.push(partials.encode());
+        // Groups repeat their keys, so their partials are joined whenever they have doubled.
+        if state.partials.iter().map(Bytes::len).sum::<usize>() > 2 * state.partials[0].len() {
+            state.partials = vec![self.finish(std::mem::take(state))?];
         }
         Ok(())
     }
 
     fn finish(&self, state: SlotState) -> Result<Bytes, FinalError> {
-        Ok(join(self.0.wanted.windows.len(), &state.parts)
+        Ok(join(self.0.wanted.windows.len(), &state.partials)
             .ok_or(DeltaError::Malformed("parts of windows"))?)
     }
 }

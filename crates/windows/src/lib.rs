@@ -1,7 +1,7 @@
 //! Computes the `[[windows]]`, `[[rollups]]` and `[[alerts]]` of a stream's plan. No I/O, no clock.
 //!
 //! In a round, the owner of each slot counts its events in the [`Wanted`] windows ([`fold_windows`]). [`publish()`] puts
-//! the slots' parts together, proves that nothing is missing, and makes the rows that readers get.
+//! the slots' partial results together, proves that nothing is missing, and makes the rows that readers get.
 //!
 //! These windows are no views: they have their own rounds and checkpoints, which are released formats.
 //! Their mapper finds the keys while it validates an event, where a view parses the event again.

@@ -1,4 +1,4 @@
-//! Makes the rows of a round: combines the parts of all slots, and proves that nothing is missing.
+//! Makes the rows of a round: combines the partial results of all slots, and proves that nothing is missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub struct Fresh {
     pub records: Vec<Record>,
 }
 
-/// What the coordinator knows beside the slots' parts.
+/// What the coordinator knows beside the slots' partial results.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     /// The spans of roll-ups to which the windows belong.
@@ -87,10 +87,10 @@ pub fn publish(
     plan: &StreamPlan,
     cut: &Cut,
     wanted: &Wanted,
-    parts: &[(Slot, Bytes)],
+    partials: &[(Slot, Bytes)],
     (fresh, known): (&[Fresh], &Known),
 ) -> Result<Made, Mismatch> {
-    let totals = totals(wanted.windows.len(), parts.iter().map(|(_, part)| part));
+    let totals = totals(wanted.windows.len(), partials.iter().map(|(_, partial)| partial));
     let totals = totals.ok_or(Mismatch::Part)?;
     let touches = touches(wanted, &totals);
     let is_in = |touch: &Touch| wanted.windows.iter().any(|window| window.key == touch.other);

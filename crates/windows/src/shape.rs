@@ -1,4 +1,4 @@
-//! Gives deduplicated events the shape of [`WindowPart`]s.
+//! Gives deduplicated events the shape of [`WindowPartial`]s.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use cortado_stream::{
 use crate::request::Request;
 use crate::text_list::TextList;
 use crate::texts::EventTexts;
-use crate::totals::WindowPart;
+use crate::totals::WindowPartial;
 
 /// The output and the part of its rows that a path stands for; `None` if it stands for a metric.
 #[must_use]
@@ -34,13 +34,13 @@ struct Copies<'c> {
     events: &'c [Sighting],
 }
 
-/// A slot's parts of the wanted windows, while they are made.
-pub(crate) struct Parts<'p> {
+/// A slot's partial results of the wanted windows, while they are made.
+pub(crate) struct Partials<'p> {
     request: &'p Request<'p>,
     texts: &'p EventTexts,
     /// For each text, whether it is the path of a roll-up's part.
     is_part: Vec<bool>,
-    parts: Vec<WindowPart<'p, String>>,
+    partials: Vec<WindowPartial<'p, String>>,
     /// For each kind of windows, the events that count by window and keys. And the same by window and path.
     by_keys: Vec<Counter>,
     by_path: Counter,
@@ -51,7 +51,7 @@ pub(crate) struct Parts<'p> {
     buffer: Vec<Sighting>,
 }
 
-impl<'p> Parts<'p> {
+impl<'p> Partials<'p> {
     pub(crate) fn new(request: &'p Request<'p>, texts: &'p EventTexts) -> Self {
         let (plan, windows) = (request.plan, &request.wanted.windows);
         let by_keys = plan.windows().iter().map(|kind| Counter::new(1 + kind.group_by.len()));
@@ -59,7 +59,7 @@ impl<'p> Parts<'p> {
             request,
             texts,
             is_part: texts.dictionary.all().map(|text| part_of(plan, text).is_some()).collect(),
-            parts: windows.iter().map(|_| WindowPart::default()).collect(),
+            partials: windows.iter().map(|_| WindowPartial::default()).collect(),
             by_keys: by_keys.collect(),
             by_path: Counter::new(2),
             added: vec![BTreeMap::new(); windows.len()],
@@ -126,7 +126,7 @@ impl<'p> Parts<'p> {
                         events.extend(all.filter(|copy| request.key_of(kind, copy) == key));
                         self.count(&Copies { kind, window, id, events: &events }, number);
                     }
-                    Outcome::Duplicate => self.parts[window].duplicates += 1,
+                    Outcome::Duplicate => self.partials[window].duplicates += 1,
                     // Of the events in kept windows, only conflicts are ever erased.
                     Outcome::Conflict | Outcome::Deleted => {
                         self.add_conflict((window, id), event, &original.event, false);
@@ -143,7 +143,7 @@ impl<'p> Parts<'p> {
         let keys = &codes[request.keys_before(kind)..request.keys_before(kind + 1)];
         self.by_keys[kind].push([window as u32].into_iter().chain(keys.iter().copied()));
         if request.plan.windows()[kind].ids {
-            self.parts[window].ids.push(id);
+            self.partials[window].ids.push(id);
         }
         if kind > 0 {
             return;
@@ -165,7 +165,7 @@ impl<'p> Parts<'p> {
         for event in events {
             match Outcome::of(event, original) {
                 Outcome::Counted => {}
-                Outcome::Duplicate | Outcome::Deleted => self.parts[window].duplicates += 1,
+                Outcome::Duplicate | Outcome::Deleted => self.partials[window].duplicates += 1,
                 Outcome::Conflict => self.add_conflict((window, id), event, original, has_news),
             }
         }
@@ -183,7 +183,12 @@ impl<'p> Parts<'p> {
         let is_deleted = event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
         let is_news = !is_deleted && (has_news || !(had(event) && had(original)));
         let (origin, counts) = (event.place, original.place);
-        self.parts[window].conflicts.push(Conflict { origin, id: id.to_owned(), counts, is_news });
+        self.partials[window].conflicts.push(Conflict {
+            origin,
+            id: id.to_owned(),
+            counts,
+            is_news,
+        });
     }
 
     /// Notes the later windows with an event that a new one of this window precedes within the horizon.
@@ -211,24 +216,24 @@ impl<'p> Parts<'p> {
     }
 
     pub(crate) fn encode(self) -> Bytes {
-        let Self { texts, mut parts, by_keys, by_path, added, touches, .. } = self;
+        let Self { texts, mut partials, by_keys, by_path, added, touches, .. } = self;
         let text = |code: &u32| texts.dictionary.value(*code);
         for counter in by_keys {
             counter.finish(|key, count| {
-                parts[key[0] as usize].counts.push((key[1..].iter().map(text).collect(), count))
+                partials[key[0] as usize].counts.push((key[1..].iter().map(text).collect(), count))
             });
         }
-        by_path.finish(|key, count| parts[key[0] as usize].paths.push((text(&key[1]), count)));
+        by_path.finish(|key, count| partials[key[0] as usize].paths.push((text(&key[1]), count)));
         for ((window, other), cut) in touches {
-            parts[window].touches.push((other, cut));
+            partials[window].touches.push((other, cut));
         }
-        for (part, added) in parts.iter_mut().zip(added) {
+        for (part, added) in partials.iter_mut().zip(added) {
             part.added = added.into_iter().map(|(path, ids)| (text(&path), ids)).collect();
             part.added.sort_unstable_by_key(|(path, _)| *path);
             part.counts.sort_unstable();
             part.paths.sort_unstable();
             part.conflicts.sort_unstable();
         }
-        frame::to_postcard(&parts)
+        frame::to_postcard(&partials)
     }
 }

@@ -41,7 +41,7 @@ impl EventTexts {
     }
 
     fn bytes(&self) -> usize {
-        // The parts have each text again.
+        // The partial results have each text again.
         2 * self.dictionary.bytes() + CODE_BYTES * self.codes.len()
     }
 }

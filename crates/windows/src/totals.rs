@@ -1,4 +1,4 @@
-//! The parts of slots in windows, and their totals. A round may have millions of keys, so both borrow their texts.
+//! The partial results of slots in windows, and their totals. A round may have millions of keys, so both borrow their texts.
 
 use std::hash::Hash;
 
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::text_list::TextList;
 
-/// The part of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or borrows
+/// The partial result of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or borrows
 /// the ids.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct WindowPart<'p, T> {
+pub(crate) struct WindowPartial<'p, T> {
     /// Events that count, by the texts they are grouped by.
     #[serde(borrow)]
     pub(crate) counts: Vec<(Vec<&'p str>, u64)>,
@@ -32,7 +32,7 @@ pub(crate) struct WindowPart<'p, T> {
     pub(crate) touches: Vec<(WindowKey, Cut)>,
 }
 
-/// Several parts in one window.
+/// Several partials in one window.
 #[derive(Default)]
 pub(crate) struct Total<'p> {
     /// Events that count, in the order of the texts that they are grouped by.
@@ -53,25 +53,25 @@ pub(crate) fn totals<'p>(
     outputs: impl Iterator<Item = &'p Bytes>,
 ) -> Option<Vec<Total<'p>>> {
     // The outputs are read side by side, window by window, so that the sums stay in the processor's caches.
-    let parts = |output: &'p Bytes| {
-        let (count, parts) = postcard::take_from_bytes::<usize>(output).ok()?;
-        (count == windows).then_some(parts)
+    let partials = |output: &'p Bytes| {
+        let (count, partials) = postcard::take_from_bytes::<usize>(output).ok()?;
+        (count == windows).then_some(partials)
     };
-    let mut outputs: Vec<_> = outputs.map(parts).collect::<Option<_>>()?;
+    let mut outputs: Vec<_> = outputs.map(partials).collect::<Option<_>>()?;
     let (mut counts, mut paths) = (HashMap::new(), HashMap::new());
     let mut totals = Vec::with_capacity(windows);
     for _ in 0..windows {
         let mut total = Total::default();
         for rest in &mut outputs {
-            let part: WindowPart<'p, &'p str>;
-            (part, *rest) = postcard::take_from_bytes(rest).ok()?;
-            add_to(&mut counts, part.counts)?;
-            add_to(&mut paths, part.paths)?;
-            total.ids.push(part.ids);
-            total.duplicates = total.duplicates.checked_add(part.duplicates)?;
-            total.conflicts.extend(part.conflicts);
-            total.added.extend(part.added);
-            total.touches.extend(part.touches);
+            let partial: WindowPartial<'p, &'p str>;
+            (partial, *rest) = postcard::take_from_bytes(rest).ok()?;
+            add_to(&mut counts, partial.counts)?;
+            add_to(&mut paths, partial.paths)?;
+            total.ids.push(partial.ids);
+            total.duplicates = total.duplicates.checked_add(partial.duplicates)?;
+            total.conflicts.extend(partial.conflicts);
+            total.added.extend(partial.added);
+            total.touches.extend(partial.touches);
         }
         total.conflicts.sort_unstable();
         (total.counts, total.paths) = (take_sorted(&mut counts), take_sorted(&mut paths));
@@ -85,19 +85,20 @@ pub(crate) fn join(windows: usize, groups: &[Bytes]) -> Option<Bytes> {
     if let [whole] = groups {
         return Some(whole.clone());
     }
-    let parts: Vec<_> = totals(windows, groups.iter())?.into_iter().map(Total::into_part).collect();
-    Some(frame::to_postcard(&parts))
+    let partials: Vec<_> =
+        totals(windows, groups.iter())?.into_iter().map(Total::into_partial).collect();
+    Some(frame::to_postcard(&partials))
 }
 
 impl<'p> Total<'p> {
-    fn into_part(self) -> WindowPart<'p, String> {
+    fn into_partial(self) -> WindowPartial<'p, String> {
         let Self { counts, ids, duplicates, conflicts, paths, mut added, touches } = self;
         let ids = TextList::of(ids.iter().flat_map(TextList::texts));
         added.sort_by_key(|(path, _)| *path);
         let added = added.chunk_by(|a, b| a.0 == b.0).map(|of_path| {
             (of_path[0].0, TextList::of(of_path.iter().flat_map(|(_, ids)| ids.texts())))
         });
-        WindowPart { counts, ids, duplicates, conflicts, paths, added: added.collect(), touches }
+        WindowPartial { counts, ids, duplicates, conflicts, paths, added: added.collect(), touches }
     }
 }
 

@@ -50,11 +50,11 @@ pub fn aimed_at(bug: PlantedBug, seed: u64) -> Scenario {
             Scenario { publishers: 16, begin: ms(3_000)..ms(40_000), ..stream }
         }
         PlantedBug::IgnoreDisplaced | PlantedBug::SkipBarrier => {
-            let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(200) };
+            let views = Views { round_entry: 2 << 20, head_start: ms(2_000), pace: ms(200) };
             Scenario { views: Some(views), travel_us: 20_000, ..stream }
         }
         PlantedBug::TrustOwnCopy => {
-            let views = Views { round_part: 2 << 20, head_start: ms(2_000), pace: ms(1_000) };
+            let views = Views { round_entry: 2 << 20, head_start: ms(2_000), pace: ms(1_000) };
             Scenario { views: Some(views), faults: every(4_500, 3, Fault::Twins), ..stream }
         }
         // A node that is cut off answers from the tables that it has seen last.

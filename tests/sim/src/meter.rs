@@ -97,7 +97,7 @@ fn with_client<T: Default + 'static>(
     let mut world = World::new(seed, far_apart(nodes));
     world.config.slots = 64;
     // A fold takes one bulk batch.
-    world.config.memory.round_part = 32 << 10;
+    world.config.memory.round_entry = 32 << 10;
     let (traffic, outcome) =
         (Rc::clone(world.traffic.get_or_insert_default()), Rc::<RefCell<T>>::default());
     let found = Rc::clone(&outcome);

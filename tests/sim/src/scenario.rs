@@ -57,8 +57,8 @@ pub struct Spilling {
 /// What is particular to a stream with columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Views {
-    /// See [`cortado_core::Budget::round_part`]. With few bytes, the states of views are flushed and compacted often.
-    pub round_part: usize,
+    /// See [`cortado_core::Budget::round_entry`]. With few bytes, the states of views are flushed and compacted often.
+    pub round_entry: usize,
     /// How long publishers wait before they begin, so that views can be created first.
     pub head_start: Duration,
     /// The pause between two batches of a publisher.
@@ -122,8 +122,8 @@ pub struct Scenario {
     /// Whether events have hundreds of keys and contradict each other in masses. The bytes of an entry of a round,
     /// and those of a fold, are so few then that rounds need many of both.
     pub crowded: Option<(usize, usize)>,
-    /// [`Views::round_part`] for a stream with windows. With few bytes, it is compacted often.
-    pub round_part: Option<usize>,
+    /// [`Views::round_entry`] for a stream with windows. With few bytes, it is compacted often.
+    pub round_entry: Option<usize>,
     /// The load of one more publisher.
     pub lasting: Option<Lasting>,
     /// Whether a node stays away while that load lasts.
@@ -223,7 +223,7 @@ impl Scenario {
             running_clocks: false,
             replays: Vec::new(),
             crowded: None,
-            round_part: None,
+            round_entry: None,
             lasting: None,
             absence: false,
             datagram_loss: 0.0,

@@ -112,18 +112,18 @@ fn memory(scenario: &Scenario) -> Budget {
     let usual = Budget::of(1 << 30, 1);
     let (appends, link) =
         scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
-    let (round_part, fold) = scenario.crowded.unwrap_or((usual.round_part, usual.fold));
+    let (round_entry, fold) = scenario.crowded.unwrap_or((usual.round_entry, usual.fold));
     let Spilling { operators, outputs, output_part } = scenario.spilling.unwrap_or(Spilling {
         operators: usual.operators,
         outputs: usual.outputs,
         output_part: usual.output_part,
     });
     Budget {
-        round_part: scenario
+        round_entry: scenario
             .views
-            .map(|views| views.round_part)
-            .or(scenario.round_part)
-            .unwrap_or(round_part),
+            .map(|views| views.round_entry)
+            .or(scenario.round_entry)
+            .unwrap_or(round_entry),
         fold,
         ids: fold.min(operators) / 2,
         operators,

@@ -8,14 +8,14 @@ use sim::{Retention, Scenario, Views, World};
 /// The bytes of all cores after so many seconds, in which two publishers a second come and go.
 fn bytes_at(seconds: u64, has_views: bool) -> i64 {
     let views = has_views.then_some(Views {
-        round_part: 4 << 10,
+        round_entry: 4 << 10,
         head_start: Duration::ZERO,
         pace: Duration::ZERO,
     });
     let scenario = Scenario {
         publishers: 2 * seconds as usize + 10,
         short: true,
-        round_part: Some(4 << 10),
+        round_entry: Some(4 << 10),
         views,
         retention: Retention::Time,
         ..Scenario::calm(3, 0)

@@ -110,7 +110,7 @@ fn views_outlast_a_lost_host_and_a_second_coordinator_in_each_phase() {
                 let scenario = Scenario {
                     publishers: 3,
                     views: Some(Views {
-                        round_part: 4 << 10,
+                        round_entry: 4 << 10,
                         head_start: ms(1_000),
                         pace: ms(500),
                     }),

@@ -200,7 +200,7 @@ impl Planner<'_> {
         };
         let filtered = compacted.parts.iter().filter(|(_, part)| is_filtered(&part.holds));
         let step_ms = self.stream.plan.retention_step_ms();
-        let merges = compacted.runs_of_rows(self.facts.config.memory.round_part as u64, step_ms);
+        let merges = compacted.runs_of_rows(self.facts.config.memory.round_entry as u64, step_ms);
         let small =
             compacted.full_tiers(part_bytes / 4, step_ms).into_iter().chain(merges.concat());
         parts.extend(filtered.map(|(part, _)| *part).chain(small).map(whole));

@@ -158,12 +158,8 @@ impl State {
     /// The entries with the segments that the views need, and those that are reserved for more.
     pub(crate) fn segments(&self) -> impl Iterator<Item = (Edge, Coverage)> {
         let runs = self.manifest().into_iter().flat_map(Manifest::live_runs);
-        let reserved = self
-            .views
-            .live
-            .iter()
-            .flat_map(|live| &live.background)
-            .filter_map(BackgroundTask::reserved);
+        let tasks = self.views.live.iter().flat_map(|live| &live.background);
+        let reserved = tasks.filter_map(BackgroundTask::reserved);
         runs.flat_map(Run::logged).chain(reserved)
     }
 }

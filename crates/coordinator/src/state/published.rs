@@ -101,8 +101,8 @@ impl State {
         }
     }
 
-    /// Some rounds are not read before their last parts are here.
-    pub(crate) fn await_parts(&mut self, rounds: &[Unfinished]) {
+    /// Some rounds are not read before their last entries are here.
+    pub(crate) fn await_entries(&mut self, rounds: &[Unfinished]) {
         self.unfinished.extend(rounds.iter().map(|round| ((round.edge, round.first), round.last)));
     }
 
@@ -111,7 +111,7 @@ impl State {
         self.unfinished.get(&(edge, first)).copied().unwrap_or(first)
     }
 
-    /// The first number of the next round of an edge, if that round lacks parts here.
+    /// The first number of the next round of an edge, if that round lacks entries here.
     pub(crate) fn awaited(&self, edge: Edge) -> Option<u64> {
         Some(self.read_of(edge)).filter(|first| self.unfinished.contains_key(&(edge, *first)))
     }

@@ -57,7 +57,7 @@ impl State {
         })
     }
 
-    /// What a round needs beside the slots' parts.
+    /// What a round needs beside the slots' outputs.
     pub(crate) fn known(&self, plan: &StreamPlan, keys: &[WindowKey]) -> Known {
         Known {
             until_ms: self.age_of_rows(plan),

@@ -115,12 +115,8 @@ impl Maintenance<'_> {
                 }
                 Storage::Answer => {
                     let (edge, state) = (self.stream.edge, &self.stream.state);
-                    let step = ViewStep::Segments(
-                        view,
-                        id,
-                        steps,
-                        Address::Log(edge, state.read_of(edge)),
-                    );
+                    let first = Address::Log(edge, state.read_of(edge));
+                    let step = ViewStep::Segments(view, id, steps, first);
                     let pattern = OutputBatch::new(Cut::default(), state.until_ms());
                     if self.write(
                         step,

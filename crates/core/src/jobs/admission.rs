@@ -1,6 +1,6 @@
 //! Admission: at most a configured number of jobs hold a place and run; the others wait.
 //!
-//! The first owner of a constant key keeps the [`Queue`] (the admission controller). Coordinators report to
+//! The first owner of a constant key is the *admission controller*, and keeps the [`Queue`]. Coordinators report to
 //! it once a second, and on every change, which of their jobs hold a place or want one. A job that
 //! has ended, or whose client has sent nothing for `upload_idle`, is not reported and so holds no
 //! place. The next place goes to the client that holds the fewest, and among its jobs to the

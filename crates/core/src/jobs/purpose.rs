@@ -72,7 +72,7 @@ pub struct Follower {
     pub kept_from: Cursor,
 }
 
-/// A node that waits for a part of a piece.
+/// A node that waits for a chunk of a piece.
 #[derive(Clone, Copy, Debug)]
 pub struct Puller {
     pub(crate) node: NodeId,
@@ -92,8 +92,8 @@ pub enum Purpose {
     Map(Mapping),
     /// Work on slots, or a task of a stage.
     Work(WorkKey),
-    /// A part of a piece is read from scratch files.
-    Part(Puller),
+    /// A chunk of a piece is read from scratch files.
+    Piece(Puller),
     /// The input or the output of a task moves to scratch files.
     Evict(WorkKey),
     /// The job's coordinator reads this chunk of the result, to replicate it.
@@ -102,7 +102,7 @@ pub enum Purpose {
     Coordinate(JobId),
     /// A peer wants entries.
     Fetch(Fetch),
-    /// A client wants a part of a result.
+    /// A client wants a chunk of a result.
     Chunk(Origin),
     /// A client wants blocks of parts.
     Blocks(Origin),

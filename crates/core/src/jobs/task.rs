@@ -243,7 +243,7 @@ impl Task {
     pub fn is_short(&self) -> bool {
         match self {
             Self::Stream(_, StreamTask::Publish(input)) => {
-                input.parts.iter().map(|(_, part)| part.len()).sum::<usize>() < LONG_ROUND_BYTES
+                input.outputs.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() < LONG_ROUND_BYTES
             }
             Self::Stage { .. }
             | Self::End(..)
@@ -322,11 +322,11 @@ impl std::fmt::Debug for TaskOutput {
 
 /// Runs a task. Its kernels end soon after it is given up, or the node stops.
 pub fn execute(task: Task, records: &dyn Records) -> TaskOutput {
-    let requester = match &task {
+    let asker = match &task {
         Task::Map { demand, .. } | Task::Stage { demand, .. } => Some(demand.clone()),
         _ => None,
     };
-    let demand = Demand { requester, stopping: records.stopping() };
+    let demand = Demand { asker, stopping: records.stopping() };
     if !demand.lasts() {
         return TaskOutput::Abandoned;
     }

@@ -11,7 +11,7 @@ use cortado_protocol::rights::Caller;
 
 use super::Core;
 use crate::jobs::purpose::Asked;
-use crate::storage::replicate::Requester;
+use crate::storage::replicate::Asker;
 use crate::tables::blocks;
 use crate::tables::collector::Collection;
 use crate::tables::upkeep::Duty;
@@ -39,7 +39,7 @@ impl Core {
     /// Replicates an entry that a client has sent, or tells the client why not.
     pub(super) fn store_for(&mut self, ticket: u64, entry: Result<Entry, ClientError>) {
         match entry {
-            Ok(entry) => self.replicate(entry, Requester::Block(vec![ticket])),
+            Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
             Err(refused) => self.out.reply(ticket, ClientResponse::Error(refused)),
         }
     }

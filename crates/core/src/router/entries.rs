@@ -19,7 +19,7 @@ use crate::jobs::task::TaskOutput;
 use crate::storage::intake;
 use crate::storage::ledger::{Durable, Taken};
 use crate::storage::record::{MovedRecord, RecordRef};
-use crate::storage::replicate::{Failed, Requester};
+use crate::storage::replicate::{Asker, Failed};
 
 impl Core {
     /// A batch was mapped: its entry is replicated.
@@ -39,15 +39,15 @@ impl Core {
             _ => None,
         });
         for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped) {
-            self.replicate(entry, Requester::Batch { tickets: vec![ticket], rejected });
+            self.replicate(entry, Asker::Batch { tickets: vec![ticket], rejected });
         }
     }
 
-    pub(super) fn replicate(&mut self, entry: Entry, requester: Requester) {
+    pub(super) fn replicate(&mut self, entry: Entry, asker: Asker) {
         if entry.head.key.is_transient() {
             return self.record_in_memory(&entry);
         }
-        let failed = self.replicator.replicate(&self.facts, &mut self.out, entry, requester);
+        let failed = self.replicator.replicate(&self.facts, &mut self.out, entry, asker);
         self.entry_failed(failed);
     }
 
@@ -267,7 +267,7 @@ impl Core {
             self.state_files.save(StateFile::Crashes, None);
         }
         for entry in self.crashes.tick(&self.facts) {
-            self.replicate(entry, Requester::Coordinator);
+            self.replicate(entry, Asker::Coordinator);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::jobs::log::{job_log_entry, up_to};
 use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
-use crate::storage::replicate::Requester;
+use crate::storage::replicate::Asker;
 use crate::tables::upkeep;
 use crate::tables::waiting::Waiter;
 use crate::tables::{blocks, entries};
@@ -46,7 +46,7 @@ impl Core {
             coordination::Next::Nothing => {}
             coordination::Next::Replicate(entries) => {
                 for entry in entries {
-                    self.replicate(entry, Requester::Coordinator);
+                    self.replicate(entry, Asker::Coordinator);
                 }
             }
             coordination::Next::Gather { job, attempt, ends } => {
@@ -161,7 +161,7 @@ impl Core {
             self.answers.wait_for_entry(client, job, says.number());
         }
         self.coordination.open(self.facts.now, job);
-        self.replicate(entry, Requester::Coordinator);
+        self.replicate(entry, Asker::Coordinator);
     }
 
     /// This node has what the members know of a job: the requests that waited for that are handled.

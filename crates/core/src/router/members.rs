@@ -156,7 +156,7 @@ impl Core {
     }
 
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
-    /// a while and has lost what it was sent then (seed 456).
+    /// a while and has lost what it was sent then.
     fn tell_common_facts(&mut self, peer: NodeId) {
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
         if self.facts.catalog.is_in_force() {

@@ -13,7 +13,7 @@ use crate::jobs::log::{job_entry, job_log_entry};
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
 use crate::jobs::{kept, queries};
-use crate::storage::replicate::Requester;
+use crate::storage::replicate::Asker;
 
 impl Core {
     /// An entry of a query's log takes effect at once. Only a result that is to be kept waits for W disks.
@@ -26,7 +26,7 @@ impl Core {
             }
             Some(JobEntry::Manifest(manifest)) if job.keeps_result() => {
                 if let Some(kept) = self.kept_outcome(job, Some(manifest)) {
-                    self.replicate(kept, Requester::Coordinator);
+                    self.replicate(kept, Asker::Coordinator);
                 }
             }
             Some(JobEntry::Cancel) => {
@@ -74,7 +74,7 @@ impl Core {
         let verdict = log.verdict().map(|message| Manifest::Failed { message });
         let outcome = log.manifest().cloned().or(verdict);
         if let Some(kept) = self.kept_outcome(job, outcome) {
-            self.replicate(kept, Requester::Block(Vec::new()));
+            self.replicate(kept, Asker::Block(Vec::new()));
         }
     }
 

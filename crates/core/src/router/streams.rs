@@ -12,7 +12,7 @@ use crate::coordinator::{Answer, Event, Next};
 use crate::jobs::purpose::{Asked, Follower, Origin};
 use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::jobs::task::TaskOutput;
-use crate::storage::replicate::Requester;
+use crate::storage::replicate::Asker;
 use crate::streams::task::StreamOutput;
 
 impl Core {
@@ -20,7 +20,7 @@ impl Core {
     pub(super) fn tell_streams(&mut self, event: Event<'_>) {
         match self.streams.handle(&self.facts, &mut self.out, event) {
             Next::Nothing => {}
-            Next::Replicate(entry) => self.replicate(*entry, Requester::Coordinator),
+            Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
             Next::Gather { job, attempt, needs } => {
                 let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
                 self.start_work((self.facts.config.node, attempt), wanted);

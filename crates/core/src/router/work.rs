@@ -13,7 +13,7 @@ use crate::coordinator::Event;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slot_tasks::{self, SlotRequest};
 use crate::jobs::task::TaskOutput;
-use crate::storage::replicate::Requester;
+use crate::storage::replicate::Asker;
 use crate::tables::blocks;
 
 impl Core {
@@ -140,7 +140,7 @@ impl Core {
         let (facts, out, losses) = (&self.facts, &mut self.out, self.links.losses(key.0));
         if let TaskOutput::Outputs(products) = output {
             for entry in self.slot_tasks.on_products(facts, out, key, losses, products) {
-                self.replicate(entry, Requester::Coordinator);
+                self.replicate(entry, Asker::Coordinator);
             }
         } else if let Some((job, merged)) = self.slot_tasks.on_task(facts, out, key, output) {
             self.coordination.on_merged(facts, out, (job, key.1), merged);
@@ -191,7 +191,7 @@ impl Core {
             Purpose::Map(mapping) => self.on_mapped(mapping, output),
             Purpose::Plan(key) => self.on_planned(key, output),
             Purpose::Work(key) => self.on_work_done(key, output),
-            Purpose::Part(puller) => {
+            Purpose::Piece(puller) => {
                 self.slot_tasks.exchange.on_loaded(&mut self.out, puller, output)
             }
             Purpose::Evict(key) => {

@@ -57,13 +57,13 @@ pub(crate) struct ScratchOf<'a> {
 #[derive(Clone)]
 pub(crate) struct Demand {
     /// Its requester has the other end, if it can give the task up.
-    pub(crate) requester: Option<Weak<()>>,
+    pub(crate) asker: Option<Weak<()>>,
     pub(crate) stopping: Option<Arc<AtomicBool>>,
 }
 
 impl Demand {
     pub(crate) fn lasts(&self) -> bool {
-        self.requester.as_ref().is_none_or(|requester| requester.strong_count() > 0)
+        self.asker.as_ref().is_none_or(|asker| asker.strong_count() > 0)
             && self.stopping.as_ref().is_none_or(|stopping| !stopping.load(Ordering::Relaxed))
     }
 }

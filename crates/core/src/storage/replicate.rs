@@ -30,7 +30,7 @@ const RESEND_AFTER: Duration = Duration::from_secs(2);
 
 /// The receiver of the outcome.
 #[derive(Debug, Clone)]
-pub(crate) enum Requester {
+pub(crate) enum Asker {
     /// A client's batch: its tickets and the number of rejected rows.
     Batch { tickets: Vec<u64>, rejected: u32 },
     /// A client's block: the tickets of its requests.
@@ -47,7 +47,7 @@ struct Outstanding {
     copies: BTreeMap<NodeId, (LogId, SlotSet)>,
     sent: BTreeMap<NodeId, SlotSet>,
     /// A restore may send an entry that the coordinator writes again meanwhile.
-    requesters: Vec<Requester>,
+    askers: Vec<Asker>,
     since: Duration,
     sent_at: Duration,
     /// What the last node that refused the entry lacks.
@@ -179,35 +179,34 @@ impl Replicator {
         facts: &Facts,
         out: &mut Outbox,
         entry: Entry,
-        requester: Requester,
+        asker: Asker,
     ) -> Option<Failed> {
         let key = entry.head.key;
         // A node that has joined since the job was dropped would keep the entry.
         if let Some(proof) = facts.ledger.tombstone(key.job) {
-            return failed(out, key, requester, dropped(key.job, proof.reason));
+            return failed(out, key, asker, dropped(key.job, proof.reason));
         }
         if let Err(error) = check_size(&entry) {
-            return failed(out, key, requester, error);
+            return failed(out, key, asker, error);
         }
         let (name, is_rival) = (name_of(&entry.head), self.has_rival(&entry.head));
         if let Some(outstanding) = self.outstanding.get_mut(&name) {
             // A coordinator knows its entries by their keys alone, and hears of each once.
-            let is_coordinator =
-                |requester: &Requester| matches!(requester, Requester::Coordinator);
-            if is_coordinator(&requester) && outstanding.requesters.iter().any(is_coordinator) {
+            let is_coordinator = |asker: &Asker| matches!(asker, Asker::Coordinator);
+            if is_coordinator(&asker) && outstanding.askers.iter().any(is_coordinator) {
                 return None;
             }
             if is_rival {
-                return failed(out, key, requester, conflict(key));
+                return failed(out, key, asker, conflict(key));
             }
-            outstanding.requesters.push(requester);
+            outstanding.askers.push(asker);
             return None;
         }
         let outstanding = Outstanding {
             entry,
             copies: BTreeMap::new(),
             sent: BTreeMap::new(),
-            requesters: vec![requester],
+            askers: vec![asker],
             since: facts.now,
             sent_at: facts.now,
             lack: None,
@@ -260,14 +259,14 @@ impl Replicator {
         let done = self.outstanding.remove(&name).expect("looked up just now");
         let (copies, replicas, mut is_of_coordinator) =
             (done.fewest_copies(), facts.written_copies().replicas, false);
-        for requester in done.requesters {
-            match requester {
-                Requester::Batch { tickets, rejected } => {
+        for asker in done.askers {
+            match asker {
+                Asker::Batch { tickets, rejected } => {
                     let outcome = BatchOutcome::Durable { copies, replicas, rejected };
                     out.settle_batches(key, &tickets, &outcome);
                 }
-                Requester::Block(tickets) => reply(out, &tickets, &ClientResponse::Accepted),
-                Requester::Coordinator => is_of_coordinator = true,
+                Asker::Block(tickets) => reply(out, &tickets, &ClientResponse::Accepted),
+                Asker::Coordinator => is_of_coordinator = true,
             }
         }
         Some((done.entry, is_of_coordinator))
@@ -327,10 +326,8 @@ impl Replicator {
         error: ClientError,
     ) -> Option<Failed> {
         let outstanding = self.outstanding.remove(&self.find(key, SlotSet::EMPTY)?)?;
-        let told = outstanding
-            .requesters
-            .into_iter()
-            .map(|requester| failed(out, key, requester, error.clone()));
+        let told =
+            outstanding.askers.into_iter().map(|asker| failed(out, key, asker, error.clone()));
         told.fold(None, Option::or)
     }
 
@@ -422,22 +419,17 @@ impl Replicator {
 }
 
 /// Answers the clients of a batch. Returns an entry of a coordinator.
-fn failed(
-    out: &mut Outbox,
-    key: EntryKey,
-    requester: Requester,
-    error: ClientError,
-) -> Option<Failed> {
-    match requester {
-        Requester::Batch { tickets, .. } => {
+fn failed(out: &mut Outbox, key: EntryKey, asker: Asker, error: ClientError) -> Option<Failed> {
+    match asker {
+        Asker::Batch { tickets, .. } => {
             out.refuse_batches(key, &tickets, &error);
             None
         }
-        Requester::Block(tickets) => {
+        Asker::Block(tickets) => {
             reply(out, &tickets, &ClientResponse::Error(error));
             None
         }
-        Requester::Coordinator => Some((key, error)),
+        Asker::Coordinator => Some((key, error)),
     }
 }
 
@@ -490,8 +482,8 @@ mod tests {
             let key = EntryKey { job: JobId(1), edge: Edge::table(0), number: 0 };
             let delta = (Slot(0), Bytes::from_static(b"delta"));
             let entry = Entry::new(key, Source::default(), SlotSet::first(1), &[delta]);
-            let requester = Requester::Batch { tickets: vec![7], rejected: 0 };
-            assert!(replicator.replicate(&facts, &mut out, entry, requester).is_none());
+            let asker = Asker::Batch { tickets: vec![7], rejected: 0 };
+            assert!(replicator.replicate(&facts, &mut out, entry, asker).is_none());
             Self { facts, out, replicator, key }
         }
 
@@ -532,7 +524,7 @@ mod tests {
             let mut bench = Bench::new();
             let Bench { facts, out, replicator, key } = &mut bench;
             let entry = replicator.outstanding.values().next().unwrap().entry.clone();
-            assert!(replicator.replicate(facts, out, entry, Requester::Coordinator).is_none());
+            assert!(replicator.replicate(facts, out, entry, Asker::Coordinator).is_none());
             if is_stored {
                 let told = ["b", "c"].map(|name| {
                     let holder = (node(name), LogId(1));
@@ -557,9 +549,9 @@ mod tests {
         bench.facts.ledger.forget(job, proof);
         let entry =
             Entry::new(EntryKey { job, ..bench.key }, Source::default(), SlotSet::first(1), &[]);
-        let requester = Requester::Batch { tickets: vec![7], rejected: 0 };
+        let asker = Asker::Batch { tickets: vec![7], rejected: 0 };
         let Bench { facts, out, replicator, .. } = &mut bench;
-        assert!(replicator.replicate(facts, out, entry, requester).is_none());
+        assert!(replicator.replicate(facts, out, entry, asker).is_none());
         let refused = BatchOutcome::Refused(dropped(job, Reason::Deleted));
         assert_eq!(bench.said(), (vec![], vec![refused]));
     }

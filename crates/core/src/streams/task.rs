@@ -94,9 +94,9 @@ pub struct LateInput {
     /// The batches with these events.
     pub late: LateEvents,
     /// The output of each slot for these batches.
-    pub parts: Vec<(Slot, Bytes)>,
+    pub outputs: Vec<(Slot, Bytes)>,
     /// About the bytes of each entry of the round.
-    pub part_bytes: usize,
+    pub entry_bytes: usize,
 }
 
 fn reasons_of(dead: &DeadLetters) -> Reasons {
@@ -134,25 +134,25 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
 }
 
 fn round(input: Box<RoundInput>, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let RoundInput { plan, cut, wanted, parts, fresh, sets, known, part_bytes } = &*input;
-    let (fresh, part_bytes) = (read_fresh(fresh, sets, records)?, *part_bytes);
-    let made = publish(plan, cut, wanted, parts, (&fresh, known));
+    let RoundInput { plan, cut, wanted, outputs, fresh, sets, known, entry_bytes } = &*input;
+    let (fresh, entry_bytes) = (read_fresh(fresh, sets, records)?, *entry_bytes);
+    let made = publish(plan, cut, wanted, outputs, (&fresh, known));
     match made.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))? {
         Made::Touched(touches) => Ok(StreamOutput::Touched(touches, input)),
         Made::Batch(batch) => {
             drop((input, fresh));
-            Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
+            Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, entry_bytes))))
         }
     }
 }
 
 fn late(input: LateInput) -> Result<StreamOutput, Stop> {
-    let LateInput { plan, cut, until_ms, late, parts, part_bytes } = input;
-    let rows = late_rows(&plan, &cut, &late, &parts);
+    let LateInput { plan, cut, until_ms, late, outputs, entry_bytes } = input;
+    let rows = late_rows(&plan, &cut, &late, &outputs);
     let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
     let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();
     let batch = OutputBatch { rows, late, ..OutputBatch::new(cut, until_ms) };
-    Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
+    Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, entry_bytes))))
 }
 
 fn read_fresh(

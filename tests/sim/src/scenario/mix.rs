@@ -61,6 +61,6 @@ impl Scenario {
         let bytes =
             [300, 600, 2 << 10, 2 << 20][StdRng::seed_from_u64(seed ^ 0x7a11).random_range(0..4)];
         let bytes = if drawn.lasting.is_some() { bytes.max(4 << 10) } else { bytes };
-        Self { round_part: is_light.then_some(bytes), ..drawn }
+        Self { round_entry: is_light.then_some(bytes), ..drawn }
     }
 }

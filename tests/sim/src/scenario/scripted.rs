@@ -27,7 +27,8 @@ impl Scenario {
             return Self { sessions: 3, ..drawn }.with_writers(seed);
         }
         let (head_start, pace) = (Duration::ZERO, Duration::from_millis(200));
-        let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
+        let views =
+            rng.random_bool(0.7).then_some(Views { round_entry: 2 << 20, head_start, pace });
         Self { publishers: 3, views, retention: retention(seed), ..drawn }
     }
 
@@ -53,7 +54,8 @@ impl Scenario {
             return Self { job_ttl: base.job_ttl, ..drawn }.with_writers(seed);
         }
         let (head_start, pace) = (Duration::ZERO, Duration::from_millis(200));
-        let views = rng.random_bool(0.7).then_some(Views { round_part: 2 << 20, head_start, pace });
+        let views =
+            rng.random_bool(0.7).then_some(Views { round_entry: 2 << 20, head_start, pace });
         let Self { retention, leaving, .. } = base;
         Self { sessions: 0, publishers: 3, views, retention, leaving, ..drawn }
     }
@@ -77,12 +79,12 @@ impl Scenario {
         if rng.random_bool(0.3) {
             return Self { sessions: 3, ..drawn }.with_writers(seed);
         }
-        let (round_part, pace) = (
+        let (round_entry, pace) = (
             [4 << 10, 2 << 20][rng.random_range(0..2)],
             Duration::from_millis(rng.random_range(200..1_500)),
         );
         let views =
-            rng.random_bool(0.7).then_some(Views { round_part, head_start: Duration::ZERO, pace });
+            rng.random_bool(0.7).then_some(Views { round_entry, head_start: Duration::ZERO, pace });
         Self { publishers: 3, views, retention: retention(seed), leaving: leaving(seed), ..drawn }
     }
 

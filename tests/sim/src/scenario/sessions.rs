@@ -79,7 +79,7 @@ impl Scenario {
             moments: moments(seed),
             bad_calls: rng.random_bool(0.6),
             // Its views then take many pages, so their hosts scan them.
-            round_part: self.round_part.or(rng.random_bool(0.4).then_some(512)),
+            round_entry: self.round_entry.or(rng.random_bool(0.4).then_some(512)),
             job_ttl: None,
             ..self
         }

@@ -17,11 +17,11 @@ impl Scenario {
         let publishers = short(seed).filter(|_| base.short).unwrap_or(rng.random_range(1..=4));
         let mut drawn =
             Self { publishers, clients: 0, job_ttl: None, upgrade: None, ..base }.under_load(seed);
-        let round_part = [300, 1 << 10, 4 << 10, 2 << 20][rng.random_range(0..4)];
+        let round_entry = [300, 1 << 10, 4 << 10, 2 << 20][rng.random_range(0..4)];
         // Each entry waits for a sync, and small ones would be fewer than the load needs.
         let is_heavy = drawn.crowded.is_some() || drawn.lasting.is_some();
-        let round_part = if is_heavy { 16 * round_part } else { round_part }.min(2 << 20);
-        if round_part < 64 << 10 {
+        let round_entry = if is_heavy { 16 * round_entry } else { round_entry }.min(2 << 20);
+        if round_entry < 64 << 10 {
             drawn.sync_ms = drawn.sync_ms.min(15);
         }
         let head_start = Duration::from_millis(rng.random_range(0..2_500));
@@ -32,7 +32,11 @@ impl Scenario {
             (strike.stage, strike.after) =
                 (["fold_views", "publish"][rng.random_range(0..2)], rng.random_range(0..30));
         }
-        Self { views: Some(Views { round_part, head_start, pace }), changes: rng.random(), ..drawn }
+        Self {
+            views: Some(Views { round_entry, head_start, pace }),
+            changes: rng.random(),
+            ..drawn
+        }
     }
 
     /// The same if it has views, but some phases of their work lose a host or get a second coordinator.

@@ -61,7 +61,7 @@ impl Answers {
     }
 
     /// The disk refused an entry of the job's log or result: this coordinator lacks a part of what
-    /// the members sent (seed 20001343).
+    /// the members sent.
     pub(crate) fn without_room(&mut self, job: JobId) {
         if let Some(search) = self.searches.get_mut(&job) {
             search.silent = true;
@@ -132,7 +132,7 @@ impl Answers {
         }
         let Some(search) = self.searches.remove(&job) else { return Next::Nothing };
         let unasked = facts.others().any(|node| !search.asked.contains(&node));
-        // Its specification may be on members that are away: other copies may be damaged (seed 100026781).
+        // Its specification may be on members that are away: other copies may be damaged.
         let is_lost = facts.away() == 0 && facts.has_applied(&Change::Commit(job));
         let lacks_spec = search.is_known && !facts.knows(job) && !is_lost;
         let is_lost_stream =

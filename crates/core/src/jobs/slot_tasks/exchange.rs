@@ -181,7 +181,7 @@ impl Exchange {
         let wanted = piece.split_to(facts.config.memory.output_part as u64);
         match wanted.in_memory() {
             Some(bytes) => send_part(out, puller, bytes),
-            None => out.run(Task::Load(wanted), Purpose::Part(puller)),
+            None => out.run(Task::Load(wanted), Purpose::Piece(puller)),
         }
     }
 

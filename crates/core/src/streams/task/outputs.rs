@@ -66,10 +66,10 @@ pub(super) fn published(wanted: &[Located], records: &dyn Records) -> Result<Str
                 unfinished.push(Unfinished { edge, first, last });
                 break;
             };
-            let parts;
-            (parts, run) = run.split_at(end + 1);
-            bytes += parts.iter().map(|(_, record, _)| u64::from(record.len)).sum::<u64>();
-            let state = state_of(entry, &parts[1..], records)?;
+            let entries;
+            (entries, run) = run.split_at(end + 1);
+            bytes += entries.iter().map(|(_, record, _)| u64::from(record.len)).sum::<u64>();
+            let state = state_of(entry, &entries[1..], records)?;
             rounds.push(PublishedBatch::new(edge, first..=last, state));
         }
     }

@@ -68,7 +68,7 @@ pub enum StreamOutput {
 /// Dead letters by class of their reasons.
 pub type Reasons = BTreeMap<Reason, u64>;
 
-/// The parts of a summary that a coordinator keeps.
+/// The fields of a summary that a coordinator keeps.
 #[derive(Clone, Debug)]
 pub struct Brief {
     /// The edge of the batch.
@@ -117,7 +117,7 @@ impl PublishedBatch {
     }
 }
 
-/// A round of which a task had only the first parts.
+/// A round of which a task had only the first entries.
 #[derive(Clone, Copy, Debug)]
 pub struct Unfinished {
     /// The edge of the coordinator that began it.
@@ -138,7 +138,7 @@ pub struct RoundInput {
     /// The windows, in the order in which the slots folded them.
     pub wanted: Wanted,
     /// The output of each slot.
-    pub parts: Vec<(Slot, Bytes)>,
+    pub outputs: Vec<(Slot, Bytes)>,
     /// The batches with dead letters that are included for the first time.
     pub fresh: Vec<Located>,
     /// The stream's schema sets, which explain these dead letters.
@@ -146,5 +146,5 @@ pub struct RoundInput {
     /// What else the coordinator knows.
     pub known: Known,
     /// About the bytes of each entry of the round.
-    pub part_bytes: usize,
+    pub entry_bytes: usize,
 }
