@@ -6,13 +6,15 @@
 //!
 //! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
 //! and the batches behind the gap count.
+//!
+//! Invariant: a query that has passed the barrier is in no round, and only such queries are in `passed`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
-use cortado_core::PlantedBug;
 use cortado_core::coordinator::{Facts, HandoffMark, Held, Origin, Outbox};
+use cortado_core::{Checked, PlantedBug};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::peer::PeerMessage;
@@ -136,6 +138,12 @@ impl Query {
 }
 
 impl Queries {
+    pub(super) fn check_invariants(&self) -> Checked {
+        let is_asked_again = |query: &Query| query.is_in_round && query.needs().is_some();
+        (!self.all.iter().any(is_asked_again)).ok_or("a query behind the barrier is in a round")?;
+        self.passed.iter().all(|query| query.needs().is_some()).ok_or("a query skips the barrier")
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }

@@ -3,15 +3,16 @@
 //!
 //! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
 //! view needs no catalog.
+//!
+//! Invariant: each batch on its way belongs to its commit, and is not before `stored`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::Checked;
 use cortado_core::coordinator::{Facts, Origin, Outbox, Pending};
-
 use cortado_protocol::client::{BatchOutcome, ClientResponse, ErrorKind};
-
 use cortado_protocol::outbox::{Position, StoredEvents};
 use cortado_protocol::part::Wanted;
 use cortado_protocol::peer::{PeerMessage, ShardMessage};
@@ -62,6 +63,13 @@ struct Waiting {
 }
 
 impl Relay {
+    pub(super) fn check_invariants(&self) -> Checked {
+        self.flights.iter().try_for_each(|(at, Flight { commit, .. })| {
+            (commit.start..commit.end()).contains(at).ok_or("a batch is not of its commit")?;
+            (Some(*at) >= self.stored).ok_or("a stored batch is relayed again")
+        })
+    }
+
     /// The place before which all batches are on W disks.
     pub(super) const fn stored(&self) -> Option<Position> {
         self.stored

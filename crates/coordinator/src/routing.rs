@@ -196,7 +196,7 @@ impl StreamCoordinator for Streams {
     }
 
     fn check_invariants(&self) -> Checked {
-        self.all.values().try_for_each(|stream| stream.state.check_invariants(&stream.plan))
+        self.all.values().try_for_each(Stream::check_invariants)
     }
 
     fn metrics(&self, facts: &Facts) -> Vec<StreamMetrics> {

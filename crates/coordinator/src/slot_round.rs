@@ -6,11 +6,15 @@
 //!
 //! Work that stores something under a name is *exclusive*: no second node may do it. If its worker fails, the round is *broken*,
 //! and the work begins again under another name.
+//!
+//! Invariants: workers have only `open` slots, no slot is both `open` and `done`, and `bytes` is the sum over `chunks`
+//! and `done`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use cortado_core::Checked;
 use cortado_core::coordinator::slow::{self, ASK_AGAIN_AFTER};
 use cortado_core::coordinator::{Destination, Facts, Outbox, ShardRequest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
@@ -157,10 +161,8 @@ impl SlotRound {
     }
 
     fn new(work: Work, open: SlotSet) -> Self {
-        let (asked, chunks, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (turns, total) = (Turns::default(), open.len() as u32);
-        let (began, slow_at) = (None, None);
-        let (bytes, wanted) = (0, Bytes::new());
+        let (wanted, asked, turns, chunks, done, hosts) = Default::default();
+        let (bytes, began, slow_at, exclusive, is_broken) = Default::default();
         Self {
             work,
             wanted,
@@ -170,13 +172,21 @@ impl SlotRound {
             chunks,
             done,
             bytes,
-            total,
+            total: open.len() as u32,
             began,
             slow_at,
-            hosts: BTreeMap::new(),
-            exclusive: None,
-            is_broken: false,
+            hosts,
+            exclusive,
+            is_broken,
         }
+    }
+
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let is_open = |asked: &WorkRequest| self.open.contains_all(asked.slots);
+        self.asked.values().all(is_open).ok_or("a worker has a slot that is not open")?;
+        self.done.keys().all(|slot| !self.open.contains(*slot)).ok_or("an open slot is done")?;
+        let all = self.chunks.values().flatten().flatten().chain(self.done.values());
+        (all.map(Bytes::len).sum::<usize>() == self.bytes).ok_or("outputs are miscounted")
     }
 
     /// Open slots that no worker has.

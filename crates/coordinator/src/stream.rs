@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::Checked;
 use cortado_core::coordinator::{Facts, Outbox, Purpose, StreamTask};
 use cortado_core::task::Task;
 use cortado_protocol::entry::Entry;
@@ -263,6 +264,17 @@ impl Stream {
         let new = Self::new(facts.now, edge, (plan, self.slots), self.span.clone());
         self.queries.iter_mut().for_each(|query| query.attempt = None);
         *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
+    }
+
+    pub(super) fn check_invariants(&self) -> Checked {
+        if let Step::Fold { slots, .. } = &self.step {
+            slots.check_invariants()?;
+        }
+        let mut tasks = self.state.views.live.iter().flat_map(|live| &live.background);
+        tasks.try_for_each(|task| task.round.check_invariants())?;
+        self.queries.check_invariants()?;
+        self.relay.check_invariants()?;
+        self.state.check_invariants(&self.plan)
     }
 
     /// The work that other nodes do for it: that of the current step, and that which runs beside the steps.

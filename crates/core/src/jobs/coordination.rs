@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_catalog::Checked;
 use cortado_engine::sql::SqlState;
 use cortado_engine::{Durability, Run};
 use cortado_protocol::client::{ClientError, ErrorKind, StageProfile};
@@ -99,6 +100,13 @@ pub(crate) enum Next {
 }
 
 impl Coordination {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        self.active.values().try_for_each(|active| match &active.phase {
+            Phase::Stages(schedule) => schedule.check_invariants(),
+            _ => Ok(()),
+        })
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.active.is_empty()
     }

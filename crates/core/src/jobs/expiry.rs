@@ -35,10 +35,13 @@
 //! Each process measures elapsed time and uses no wall clock. After a restart it continues from the
 //! last value on disk. Moving a job's entries to another node is no sign of life; the elapsed time
 //! moves with them.
+//!
+//! Invariant: a job whose end is decided has no open proposal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cortado_catalog::Checked;
 use cortado_protocol::expiry::{ExpireAnswer, Forgotten, Reason, needed};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, NodeId};
@@ -102,6 +105,11 @@ pub(crate) enum Heard {
 }
 
 impl Expiry {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let is_proposed = |job| self.proposals.contains_key(job);
+        (!self.decided.keys().any(is_proposed)).ok_or("the end of a job is proposed again")
+    }
+
     /// The job was dropped.
     pub(crate) fn forget(&mut self, job: JobId) {
         self.proposals.remove(&job);

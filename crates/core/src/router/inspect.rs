@@ -178,6 +178,10 @@ impl Core {
     pub fn check_invariants(&self) -> Checked {
         self.links.check_invariants()?;
         self.facts.ledger.check_invariants()?;
+        self.replicator.check_invariants()?;
+        self.coordination.check_invariants()?;
+        self.expiry.check_invariants()?;
+        self.facts.retention.check_invariants()?;
         self.facts.catalog.check_invariants()?;
         self.streams.check_invariants()
     }

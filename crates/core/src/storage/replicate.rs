@@ -3,11 +3,14 @@
 //! There is no primary: any node that has an entry sends it to the owners of its slots and counts
 //! their answers. When an owner dies, the next node of the list takes its place. Copies are counted
 //! by (node, log): a node that lost its disk has lost what it acknowledged.
+//!
+//! Invariants: each outstanding entry is kept under its own name, and has an asker. At most one of these is a coordinator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_catalog::Checked;
 use cortado_engine::mebi;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{BatchOutcome, ClientError, ClientResponse};
@@ -144,6 +147,14 @@ fn disk_full(facts: &Facts) -> ClientError {
 }
 
 impl Replicator {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        self.outstanding.iter().try_for_each(|(name, Outstanding { entry, askers, .. })| {
+            (*name == name_of(&entry.head)).ok_or("an entry is replicated under another name")?;
+            let coordinators = askers.iter().filter(|asker| matches!(asker, Asker::Coordinator));
+            (!askers.is_empty() && coordinators.count() <= 1).ok_or("an entry has wrong askers")
+        })
+    }
+
     pub(crate) fn is_busy(&self) -> bool {
         !self.outstanding.is_empty()
     }

@@ -32,7 +32,7 @@
 //!
 //! A publisher that is gone is *sealed* in the same way: members promise to take no new batch of it, and
 //! from then on their copies of its batches do not change. A batch that is complete in all slots is copied
-//! to W members and counts; any other one never does ([`crate::streams::coordinator`]).
+//! to W members and counts; any other one never does (`crates/coordinator/src/sealing.rs`).
 //!
 //! Promises only grow: a member keeps the latest time that it was asked for. Two quorums may know different
 //! revisions that never reached W disks, so the time is also a ballot, as in Paxos: a coordinator counts only
@@ -40,16 +40,19 @@
 //! whose time is not the latest ([`cortado_stream::Fence`]). Seals have ballots of their own ([`crate::streams::vote`]).
 //! Publishers are dropped only by a promise of all members. A node that joins later receives the promises before it gets the
 //! job's log, and without that log it neither coordinates the stream nor takes batches of clients.
+//!
+//! Invariants:
+//! - The promised time and generation are at least those of the floors.
+//! - Only a frozen publisher has a vote, and no vote has accepted a seal under a higher ballot than it has promised.
 
-use std::collections::VecDeque;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::NodeId;
+use cortado_catalog::Checked;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::stream::Floors;
-use cortado_protocol::{Coverage, Edge, JobId, frame};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
 use crate::streams::vote::{Proposal, Vote};
@@ -100,6 +103,18 @@ pub struct Retention {
 const LINGER: Duration = Duration::from_secs(30);
 
 impl Retention {
+    pub(crate) fn check_invariants(&self) -> Checked {
+        for (job, floors) in self.all_floors() {
+            (self.promised(job) >= Some(floors.before_ms)
+                && self.generation(job) >= floors.generation)
+                .ok_or("more is retired than was promised")?;
+        }
+        self.votes.iter().try_for_each(|((job, edge), Vote { promised, accepted })| {
+            self.is_frozen(*job, *edge).ok_or("a publisher with a vote is not frozen")?;
+            accepted.iter().all(|(ballot, _)| ballot <= promised).ok_or("a seal lacks its promise")
+        })
+    }
+
     /// Windows that end by this time get no revision any more.
     pub fn promised(&self, job: JobId) -> Option<i64> {
         self.streams.get(&job)?.promised_ms

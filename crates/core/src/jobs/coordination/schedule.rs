@@ -1,18 +1,21 @@
 //! The tasks of a job's stages: which node has which partitions, and what has to be computed next.
 //!
-//! The finished attempts of a stage never share a partition. A stage begins when they cover each stage that it reads.
+//! A stage begins when finished attempts cover each stage that it reads.
 //! The outputs of a lost node are computed again only if a task that has not begun needs them (lineage: Zaharia et
 //! al., "Resilient Distributed Datasets", NSDI 2012). A slow task gets a backup on other nodes, and the attempt that
 //! ends first counts. No task is slow before one of its stage has ended: only that shows how long the work takes.
 //!
 //! The partitions of a stage that reads batches are slots, so its tasks go to their owners. All loads have the same
 //! owners for a slot. Those of a stage that scans a view are shards, and only their hosts can compute them.
+//!
+//! Invariant: no other attempt of its stage shares a partition with a finished one, so no row counts twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_catalog::Checked;
 use cortado_engine::sql::Hosted;
 use cortado_engine::stages::{Source, Stages};
 use cortado_membership::ring;
@@ -107,6 +110,16 @@ impl Schedule {
         let (stored, all) = ((0..=stages.last()).map(weigh).collect(), SlotSet::first(slots));
         let (attempts, tried, lacking, shunned, given) = Default::default();
         Self { job, plan, ends, stages, all, stored, attempts, tried, lacking, shunned, given }
+    }
+
+    pub(super) fn check_invariants(&self) -> Checked {
+        for (id, own) in (0..=self.stages.last()).flat_map(|stage| self.finished(stage)) {
+            let mut others = self.of(own.stage).filter(|(other, _)| *other != id);
+            others
+                .all(|(_, other)| other.partitions.and(own.partitions).is_empty())
+                .ok_or("a finished partition has another attempt")?;
+        }
+        Ok(())
     }
 
     /// A job whose owners hold the batches that a stage reads; `None` if it reads none.
