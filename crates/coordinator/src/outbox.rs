@@ -36,7 +36,7 @@ pub(super) fn exists(log: &StreamLog) -> bool {
     publishers(log).next().is_some()
 }
 
-/// Checks that a publisher may open. The outbox follows the lanes that an earlier release has left.
+/// Checks that a publisher may open. The outbox follows the statements that an earlier release has left.
 pub(super) fn check_opening(
     facts: &Facts,
     job: JobId,
@@ -44,14 +44,14 @@ pub(super) fn check_opening(
     new: &Publisher,
 ) -> Result<(), ClientError> {
     let log = facts.jobs[job].stream();
-    if new.edge().is_lane() {
+    if new.edge().is_old_statement() {
         return Err(ClientError::bad_input("this name of a publisher is reserved"));
     }
     if !new.edge().is_outbox() {
         return Ok(());
     }
-    let is_open = |lane: &Publisher| {
-        lane.edge().is_lane() && !state.is_some_and(|state| state.has_ended(lane))
+    let is_open = |old: &Publisher| {
+        old.edge().is_old_statement() && !state.is_some_and(|state| state.has_ended(old))
     };
     if log.publishers.values().any(is_open) {
         return Err(ClientError::unavailable(
@@ -91,7 +91,7 @@ pub(super) fn is_unfenced(facts: &Facts, job: JobId, edge: Edge) -> bool {
         applied(facts, job)
             .is_some_and(|outbox| outbox.status.next().is_some_and(|next| next.edge >= edge))
     };
-    edge.is_lane() || edge.is_outbox() && !is_open()
+    edge.is_old_statement() || edge.is_outbox() && !is_open()
 }
 
 impl Stream {

@@ -113,7 +113,11 @@ pub(super) fn gaps(
     let gap = |edge: Edge| {
         let read = state.read_of(edge);
         let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-        let last = match state.sources.get(&edge).filter(|source| edge.is_lane() && !source.ended) {
+        let last = match state
+            .sources
+            .get(&edge)
+            .filter(|source| edge.is_old_statement() && !source.ended)
+        {
             Some(_) if read == 0 => 0,
             Some(_) => last.max(read + 1),
             None => last,

@@ -94,7 +94,7 @@ impl Stream {
             (None, Some(before)) => {
                 whole.union(&before);
                 // Without its first batch, nothing of a statement counts.
-                if edge.is_lane() && !whole.contains(0) && self.state.read_of(edge) == 0 {
+                if edge.is_old_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
                     whole = Coverage::default();
                 }
                 // The same holds for the commits that a recovery of the catalog has lost.
@@ -176,7 +176,7 @@ impl Stream {
             return true;
         }
         let silent_ms = (facts.now.saturating_sub(source.heard_at)).as_millis() as u64;
-        if edge.is_lane() && !source.ended && source.read == 0 {
+        if edge.is_old_statement() && !source.ended && source.read == 0 {
             // No client of this release can go on with it.
             return silent_ms >= STATEMENT_SILENCE_MS;
         }

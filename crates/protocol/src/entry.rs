@@ -32,8 +32,8 @@ const TENURE_BITS: u32 = 36;
 /// Set in the edges of parts, in which no higher bit is. Below it stand a generation, a hash and a [`PartOf`].
 const PART: u64 = 1 << 61;
 const PART_BITS: u32 = 35;
-/// The publisher of SQL statements in lane N has the name `(sql statement N)`.
-const LANE_NAME: (&str, &str) = ("(sql statement ", ")");
+/// Publisher N of SQL statements has the name `(sql statement N)`.
+const SQL_NAME: (&str, &str) = ("(sql statement ", ")");
 
 /// What a part of a stream holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,27 +72,28 @@ impl Edge {
     /// nodes.
     #[must_use]
     pub fn publisher(name: &str, generation: u32) -> Self {
-        let lane = name
-            .strip_prefix(LANE_NAME.0)
-            .and_then(|rest| rest.strip_suffix(LANE_NAME.1)?.parse().ok());
-        let hash = lane.filter(|lane| *lane < Self::LANES).unwrap_or_else(|| {
-            (hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1)).max(Self::LANES)
+        let number = name
+            .strip_prefix(SQL_NAME.0)
+            .and_then(|rest| rest.strip_suffix(SQL_NAME.1)?.parse().ok());
+        let hash = number.filter(|number| *number < Self::SQL_PUBLISHERS).unwrap_or_else(|| {
+            (hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1))
+                .max(Self::SQL_PUBLISHERS)
         });
         let generation = u64::from(generation.min(Self::GENERATIONS - 1));
         Self(PUBLISHER | generation << NAME_BITS | hash)
     }
 
-    /// The names of publishers that are reserved for SQL statements. The last one has the outbox. Release 0.2.0 has
-    /// stored each statement as a generation of one of these *lanes*, and all corrections in lane 0.
-    pub const LANES: u64 = 64;
+    /// So many names of publishers are reserved for SQL statements. The last one has the outbox. Release 0.2.0 has
+    /// stored each statement as a generation of one of these publishers, and all corrections in the first.
+    pub const SQL_PUBLISHERS: u64 = 64;
 
-    /// The name of the publisher that sends the statements of a lane.
+    /// The name of the reserved publisher with this number.
     #[must_use]
-    pub fn name_of_lane(lane: u64) -> String {
-        format!("{}{lane}{}", LANE_NAME.0, LANE_NAME.1)
+    pub fn sql_publisher(number: u64) -> String {
+        format!("{}{number}{}", SQL_NAME.0, SQL_NAME.1)
     }
 
-    /// From this generation on, the last lane has the edges of the outbox. So they outrank all other edges.
+    /// From this generation on, the last of them has the edges of the outbox. So these outrank all other edges.
     #[doc(hidden)]
     pub const FIRST_OUTBOX: u32 = Self::GENERATIONS - (1 << 16);
 
@@ -101,14 +102,14 @@ impl Edge {
     #[must_use]
     pub const fn is_outbox(self) -> bool {
         self.is_publisher()
-            && self.0 & ((1 << NAME_BITS) - 1) == Self::LANES - 1
+            && self.0 & ((1 << NAME_BITS) - 1) == Self::SQL_PUBLISHERS - 1
             && matches!(self.generation(), Some(Self::FIRST_OUTBOX..))
     }
 
     /// Whether it is the edge of one SQL statement of release 0.2.0. Its batch 0 was sent last, and commits the others.
     #[doc(hidden)]
     #[must_use]
-    pub const fn is_lane(self) -> bool {
+    pub const fn is_old_statement(self) -> bool {
         self.is_statement() && !self.is_outbox()
     }
 
@@ -122,10 +123,10 @@ impl Edge {
     /// Whether its batches come from SQL statements.
     #[must_use]
     pub const fn is_statement(self) -> bool {
-        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::LANES
+        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::SQL_PUBLISHERS
     }
 
-    /// Whether it is the lane of an `UPDATE` or a `DELETE`.
+    /// Whether it is the edge of an `UPDATE` or a `DELETE`.
     #[must_use]
     pub const fn is_correction(self) -> bool {
         self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) == 0

@@ -340,7 +340,7 @@ impl JobEntry {
 
     /// The part of a publisher's edge by which its entries are numbered.
     fn hash_of(edge: Edge) -> u64 {
-        // The generations of a lane differ only in their high bits.
+        // The generations of a publisher differ only in their high bits.
         let bits =
             if edge.is_statement() { crate::content_hash(&edge.0.to_le_bytes()) } else { edge.0 };
         bits & ((1 << 40) - 1)

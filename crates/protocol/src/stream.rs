@@ -119,7 +119,7 @@ impl Publisher {
     #[must_use]
     pub fn of_outbox(after: Option<u32>, unused_at: u64) -> Self {
         let generation = after.map_or(Edge::FIRST_OUTBOX, |after| after.saturating_add(1));
-        let name = Edge::name_of_lane(Edge::LANES - 1);
+        let name = Edge::sql_publisher(Edge::SQL_PUBLISHERS - 1);
         Self { name, generation, backfill: true, skip: unused_at, ..Self::default() }
     }
 }

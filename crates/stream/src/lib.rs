@@ -88,7 +88,9 @@ pub use plan::{
 };
 pub use reason::Reason;
 pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, metric_ids};
-pub use retirement::{Checkpoint, GoneOutput, GoneSource, GoneSpan, LateBatch, Over};
+pub use retirement::{
+    Checkpoint, EndedPublishers, LateBatch, RetiredOutput, RetiredSource, RetiredSpan,
+};
 pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};

@@ -32,11 +32,11 @@ pub struct Checkpoint {
     /// has this generation, knows all publishers of earlier ones.
     pub generation: u32,
     /// The retired batches of publishers that are still kept.
-    pub sources: Vec<GoneSource>,
+    pub sources: Vec<RetiredSource>,
     /// The totals of publishers that are over.
-    pub over: Over,
+    pub over: EndedPublishers,
     /// The retired batches of outputs.
-    pub outputs: Vec<GoneOutput>,
+    pub outputs: Vec<RetiredOutput>,
     /// Retired windows of the plan's first kind that were published.
     pub windows: u64,
     /// Events that count in them.
@@ -48,7 +48,7 @@ pub struct Checkpoint {
     /// Events that came too late for their retired windows.
     pub late: u64,
     /// The spans of roll-ups with retired windows that end after that time.
-    pub spans: Vec<GoneSpan>,
+    pub spans: Vec<RetiredSpan>,
     /// Positions of the deliveries to webhooks, by output.
     pub delivered: Vec<(String, Cursor)>,
     /// The parts. They are encoded behind the checkpoint's batch.
@@ -61,7 +61,7 @@ pub struct Checkpoint {
 
 /// The contribution of retired windows to a span of a roll-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GoneSpan {
+pub struct RetiredSpan {
     /// Number of the roll-up, and the start of the span.
     pub key: WindowKey,
     /// Number of its retired windows that were published.
@@ -72,7 +72,7 @@ pub struct GoneSpan {
 
 /// The totals of publishers that have ended and of which nothing is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Over {
+pub struct EndedPublishers {
     /// Their number, with each generation counted.
     pub publishers: u64,
     /// Their events.
@@ -83,7 +83,7 @@ pub struct Over {
 
 /// The retired batches of a publisher.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GoneSource {
+pub struct RetiredSource {
     /// Its edge.
     pub edge: Edge,
     /// The first batch that is kept.
@@ -100,7 +100,7 @@ pub struct GoneSource {
 
 /// The retired batches of outputs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GoneOutput {
+pub struct RetiredOutput {
     /// The edge of the coordinator that published them.
     pub edge: Edge,
     /// The first batch that a new coordinator reads, from the log or from a part.
@@ -136,7 +136,7 @@ impl Checkpoint {
     /// Replaces the first edges of outputs by one, as far as nothing of them is kept. `end_of` gives the number of an
     /// edge's entries. No coordinator may write an edge that `limit` replaces.
     pub fn drop_outputs(&mut self, limit: Edge, end_of: impl Fn(Edge) -> u64) {
-        let is_kept = |output: &&GoneOutput| {
+        let is_kept = |output: &&RetiredOutput| {
             output.floor < end_of(output.edge)
                 || !self.compacted.rows_from(output.edge, 0).is_empty()
         };
@@ -146,7 +146,7 @@ impl Checkpoint {
         if !replaced.any(|output| !output.edge.is_past() && output.floor > 0) {
             return;
         }
-        let mut all = GoneOutput { edge: past, floor: 0, rows: 0 };
+        let mut all = RetiredOutput { edge: past, floor: 0, rows: 0 };
         for output in self.outputs.extract_if(.., |output| past.replaces(output.edge)) {
             (all.floor, all.rows) = (all.floor + output.floor, all.rows + output.rows);
         }

@@ -674,7 +674,7 @@ fn a_grant_and_a_revocation_hold_for_the_next_statement_at_any_node() {
 }
 
 #[test]
-fn a_lane_and_an_outbox_that_open_together_lose_no_update() {
+fn an_old_statement_and_an_outbox_that_open_together_lose_no_update() {
     let seed = 11_000_090;
     assert!(run(seed, Scenario::with_metering(seed)).changes.on_streams > 0);
 }

@@ -171,9 +171,9 @@ mod tests {
 
     #[test]
     fn only_a_content_that_alone_can_be_on_two_disks_wins() {
-        let lane = Edge::publisher(&Edge::name_of_lane(1), 0);
-        let winner = |copies: &[_], silent: &[_]| judged(lane, copies, silent).unwrap().winner;
-        assert!(judged(lane, &[("a", 5), ("b", 5)], &[]).is_none());
+        let old = Edge::publisher(&Edge::sql_publisher(1), 0);
+        let winner = |copies: &[_], silent: &[_]| judged(old, copies, silent).unwrap().winner;
+        assert!(judged(old, &[("a", 5), ("b", 5)], &[]).is_none());
         assert_eq!(winner(&[("a", 9), ("b", 5), ("c", 5)], &[]), Some(content(5)));
         assert_eq!(winner(&[("a", 9), ("b", 0), ("c", 0)], &[]), Some(content(0)));
         assert_eq!(winner(&[("a", 9), ("b", 5)], &[]), None);

@@ -14,7 +14,7 @@ use cortado_core::coordinator::StreamLog;
 use cortado_protocol::Edge;
 use cortado_protocol::stream::Cursor;
 use cortado_stream::compaction::{Compacted, Sent};
-use cortado_stream::{Checkpoint, Cut, GoneOutput, GoneSource, StreamPlan};
+use cortado_stream::{Checkpoint, Cut, RetiredOutput, RetiredSource, StreamPlan};
 
 use super::retirement::out_of_reach_ms;
 use super::{Source, State};
@@ -68,7 +68,7 @@ impl State {
     }
 
     /// The new floor of each publisher, with the totals of its batches below that.
-    fn next_sources(&self, plan: &StreamPlan, next: &Checkpoint) -> Vec<GoneSource> {
+    fn next_sources(&self, plan: &StreamPlan, next: &Checkpoint) -> Vec<RetiredSource> {
         let last = BTreeMap::from_iter(next.sources.iter().map(|source| (source.edge, source)));
         let has_parts = next.compacted != Compacted::default();
         let kept_ms = out_of_reach_ms(plan, next.before_ms);
@@ -84,7 +84,7 @@ impl State {
             };
             let received = dropped.rows + last.get(edge).map_or(0, |last| last.received);
             let dead = dropped.dead + last.get(edge).map_or(0, |last| last.dead);
-            GoneSource { edge: *edge, floor, received, dead, watermark_ms, ended }
+            RetiredSource { edge: *edge, floor, received, dead, watermark_ms, ended }
         };
         self.sources.iter().map(next_source).collect()
     }
@@ -101,7 +101,7 @@ impl State {
         let needs_seals = next.compacted != Compacted::default()
             && (plan.id_fields().is_empty() || plan.has_arrival_times())
             && log.seals.len() <= SEALS;
-        let may_go = |GoneSource { edge, ended, floor, .. }: &GoneSource| {
+        let may_go = |RetiredSource { edge, ended, floor, .. }: &RetiredSource| {
             edge.generation().is_some_and(|generation| generation < known_below)
                 && *ended
                 && *floor == self.read_of(*edge)
@@ -109,16 +109,16 @@ impl State {
         };
         // The generations of one publisher go together: the one after a sealed one sends its uncounted batches, and a
         // later one has to know both.
-        let publisher = |source: &GoneSource| {
+        let publisher = |source: &RetiredSource| {
             log.publishers.get(&source.edge).map(|publisher| (&publisher.name, publisher.opened_ms))
         };
         let staying = next.sources.iter().filter(|source| !may_go(source));
         let staying = BTreeSet::from_iter(staying.filter_map(publisher));
-        let goes = |source: &mut GoneSource| {
+        let goes = |source: &mut RetiredSource| {
             may_go(source) && publisher(source).is_none_or(|name| !staying.contains(&name))
         };
         let mut batches = next.cut.over();
-        for GoneSource { floor, received, dead, .. } in next.sources.extract_if(.., goes) {
+        for RetiredSource { floor, received, dead, .. } in next.sources.extract_if(.., goes) {
             batches += floor;
             next.over.publishers += 1;
             next.over.received += received;
@@ -133,7 +133,7 @@ impl State {
         &self,
         (log, plan): (&StreamLog, &StreamPlan),
         next: &Checkpoint,
-    ) -> Vec<GoneOutput> {
+    ) -> Vec<RetiredOutput> {
         let last =
             BTreeMap::from_iter(next.outputs.iter().map(|output| (output.edge, output.rows)));
         let delivered = Vec::from_iter(self.delivered_to_webhooks(log, plan));
@@ -142,7 +142,7 @@ impl State {
             // The manifest has all that the coordinator of views needs of archived entries.
             let archived = if plan.has_columns() { next.compacted.archived_end(*edge) } else { 0 };
             let rows = dropped.rows + last.get(edge).copied().unwrap_or_default();
-            GoneOutput { edge: *edge, floor: floor.max(archived), rows }
+            RetiredOutput { edge: *edge, floor: floor.max(archived), rows }
         };
         self.outputs.keys().map(next_output).collect()
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use cortado_protocol::stream::LateTimes;
 use cortado_protocol::{Coverage, Edge};
 use cortado_stream::compaction::Sent;
-use cortado_stream::{Checkpoint, Fence, GoneOutput, GoneSource, StreamPlan};
+use cortado_stream::{Checkpoint, Fence, RetiredOutput, RetiredSource, StreamPlan};
 
 use super::index::Window;
 use super::retirement::out_of_reach_ms;
@@ -78,7 +78,7 @@ impl State {
     /// Raises the floors of the edges of outputs, and drops the edges of past coordinators.
     fn retire_outputs(&mut self, plan: &StreamPlan, checkpoint: &Checkpoint) {
         let compacted = &checkpoint.compacted;
-        for GoneOutput { edge, floor, .. } in &checkpoint.outputs {
+        for RetiredOutput { edge, floor, .. } in &checkpoint.outputs {
             if let Some(age) = self.ages.get_mut(edge).filter(|age| *floor > age.floor) {
                 age.retire(checkpoint.retired_ms().min(age.keeping(*floor)));
             }
@@ -118,7 +118,7 @@ impl State {
             Self { dead_published: included.clone(), included, until_ms, fence, ..Self::default() };
         state.take_delivered(&checkpoint.delivered);
         for source in &checkpoint.sources {
-            let GoneSource { edge, floor, received, dead, watermark_ms, ended } = *source;
+            let RetiredSource { edge, floor, received, dead, watermark_ms, ended } = *source;
             let mut source = Source::new(now);
             (source.read, source.received, source.dead) = (floor, received, dead);
             (source.ended, source.watermark_ms) = (ended, watermark_ms);
@@ -127,7 +127,7 @@ impl State {
             source.too_late = (checkpoint.late == 0 || checkpoint.cut.of(edge) == 0).then_some(0);
             state.sources.insert(edge, source);
         }
-        for GoneOutput { edge, floor, rows } in &checkpoint.outputs {
+        for RetiredOutput { edge, floor, rows } in &checkpoint.outputs {
             state.outputs.insert(*edge, *floor);
             state.ages.insert(*edge, Age::from(*floor));
             state.rows += rows;

@@ -1,5 +1,5 @@
 use cortado_core::coordinator::PublishedBatch;
-use cortado_stream::{GoneSpan, OutputBatch, PublishedWindow, Reason, WindowCount};
+use cortado_stream::{OutputBatch, PublishedWindow, Reason, RetiredSpan, WindowCount};
 use cortado_windows::{IdSpan, Touch};
 
 use super::rounds::Round;
@@ -262,7 +262,7 @@ fn the_state_from_a_checkpoint_equals_the_state_from_all_entries() {
     let left = state.next_checkpoint((&log, &plan), before_ms, Some(0));
     assert_eq!((left.windows, left.counted, left.late), (11, 110, 10));
     let paths = vec![("0\u{1f}norte".to_owned(), 110)];
-    assert_eq!(left.spans, [GoneSpan { key: (0, 0), windows: 11, paths }]);
+    assert_eq!(left.spans, [RetiredSpan { key: (0, 0), windows: 11, paths }]);
     let gone = &left.sources[0];
     assert_eq!((gone.floor, gone.received, gone.dead, gone.ended), (8, 80, 0, false));
     let number = outputs.len() as u64;

@@ -144,9 +144,9 @@ mod tests {
     fn no_grant_of_a_stream_reaches_corrections_joined_tables_or_the_rows_of_views() {
         let (posts, outbox) = (
             Edge::publisher("shop", 0),
-            Edge::publisher(&Edge::name_of_lane(Edge::LANES - 1), Edge::FIRST_OUTBOX),
+            Edge::publisher(&Edge::sql_publisher(Edge::SQL_PUBLISHERS - 1), Edge::FIRST_OUTBOX),
         );
-        let corrections = Edge::publisher(&Edge::name_of_lane(0), 0);
+        let corrections = Edge::publisher(&Edge::sql_publisher(0), 0);
         assert_eq!(
             [posts, outbox, corrections].map(Need::to_publish),
             [Need::Post, Need::Own, Need::Own]

@@ -33,7 +33,8 @@ pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, 
     }
     let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
         // The coordinator knows where a statement ends, once its first batch has committed it.
-        (edge, if edge.is_lane() { held.meta().contains(0).into() } else { held.meta().end() })
+        let meta = held.meta();
+        (edge, if edge.is_old_statement() { meta.contains(0).into() } else { meta.end() })
     });
     let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
     let mark = HandoffMark { boot: facts.config.boot, handoffs: facts.ledger.handoffs };

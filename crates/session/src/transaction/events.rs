@@ -100,7 +100,7 @@ impl Transaction {
                 )));
             }
             if let Some(next) = outbox.next() {
-                // A lane can commit until the outbox opens, and the catalog sees no conflict with it.
+                // A statement of release 0.2.0 can commit until the outbox opens, and the catalog sees no conflict with it.
                 if self.pins.contains_key(&stream.job()) {
                     return Err(Error::stale());
                 }
@@ -147,8 +147,11 @@ impl Transaction {
         };
         *reuses = false;
         let (retired_ms, status) = self.after_barrier(stream).await?;
-        // A lane may have opened at the same moment. The catalog knows nothing of its statement, so that one ends first.
-        if status.publishers.iter().any(|listed| listed.publisher.edge().is_lane() && !listed.ended)
+        // An old statement may have opened at the same moment. The catalog knows nothing of it, so it ends first.
+        if status
+            .publishers
+            .iter()
+            .any(|listed| listed.publisher.edge().is_old_statement() && !listed.ended)
         {
             *reuses = true;
             return Err(Error::stale());

@@ -64,7 +64,7 @@ impl Changes<'_> {
             return Effect::Nothing;
         }
         self.record(event, (outcome, original), id);
-        if outcome != Outcome::Counted && event.place.edge.is_lane() {
+        if outcome != Outcome::Counted && event.place.edge.is_old_statement() {
             *self.folded.statements.repeats.entry(event.place.edge).or_default() += 1;
         }
         effect

@@ -39,7 +39,7 @@ fn compact() -> Answer {
     let mut deltas = BTreeMap::new();
     let (mut batches, mut ends) = (BatchSet::new(), Vec::new());
     for (publisher, number, payload) in
-        [("p".to_owned(), 0, events.join("\n").into()), (Edge::name_of_lane(0), 1, corrections())]
+        [("p".to_owned(), 0, events.join("\n").into()), (Edge::sql_publisher(0), 1, corrections())]
     {
         let edge = Edge::publisher(&publisher, 1);
         deltas.insert((edge, number), vec![map(&publisher, number, &payload).deltas.remove(0)]);

@@ -10,8 +10,8 @@ use cortado_protocol::stream::{Cursor, Publisher, Seal, StreamResponse, StreamSt
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge, EntryKey, META_SLOT, Rules, Slot, SlotSet};
 use cortado_stream::{
-    Checkpoint, CodedLetter, Defect, GoneOutput, GoneSource, GoneSpan, LateBatch, OutputBatch,
-    OutputRow, Over, PublishedWindow,
+    Checkpoint, CodedLetter, Defect, EndedPublishers, LateBatch, OutputBatch, OutputRow,
+    PublishedWindow, RetiredOutput, RetiredSource, RetiredSpan,
 };
 use golden::{Format, Golden};
 
@@ -177,7 +177,7 @@ fn output_batch() -> OutputBatch {
 }
 
 fn checkpoint() -> Checkpoint {
-    let source = GoneSource {
+    let source = RetiredSource {
         edge: publisher(),
         floor: 22,
         received: 23,
@@ -192,14 +192,18 @@ fn checkpoint() -> Checkpoint {
         epochs: Default::default(),
         generation: 21,
         sources: vec![source],
-        over: Over { publishers: 26, received: 27, dead: 28 },
-        outputs: vec![GoneOutput { edge: output(), floor: 29, rows: 30 }],
+        over: EndedPublishers { publishers: 26, received: 27, dead: 28 },
+        outputs: vec![RetiredOutput { edge: output(), floor: 29, rows: 30 }],
         windows: 31,
         counted: 32,
         duplicates: 33,
         conflicts: 34,
         late: 35,
-        spans: vec![GoneSpan { key: (36, 37), windows: 38, paths: vec![("path".to_owned(), 39)] }],
+        spans: vec![RetiredSpan {
+            key: (36, 37),
+            windows: 38,
+            paths: vec![("path".to_owned(), 39)],
+        }],
         delivered: vec![("counts".to_owned(), cursor())],
     }
 }

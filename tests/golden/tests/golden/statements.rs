@@ -57,19 +57,19 @@ pub(crate) fn map(publisher: &str, number: u64, payload: &[u8]) -> Mapped {
 #[test]
 fn statements_have_their_released_batches() {
     let mut golden = Golden::new(Format::Payloads, "statements");
-    let lanes = [0, 1].map(Edge::name_of_lane);
-    for lane in &lanes {
-        golden.text(lane, format!("{:016x}", Edge::publisher(lane, 2).0));
+    let publishers = [0, 1].map(Edge::sql_publisher);
+    for publisher in &publishers {
+        golden.text(publisher, format!("{:016x}", Edge::publisher(publisher, 2).0));
     }
     let (statement, by) = ("UPDATE".to_owned(), "alice".to_owned());
     let record = Record { statement, by, at: "2024-01-02T00:00:00Z".to_owned(), events: 2 };
-    for (name, lane, number, payload) in [
-        ("record", &lanes[0], 0, record.encode()),
-        ("corrections", &lanes[0], 1, corrections()),
-        ("inserted event", &lanes[1], 1, event("a", 1, "1.25").into()),
+    for (name, publisher, number, payload) in [
+        ("record", &publishers[0], 0, record.encode()),
+        ("corrections", &publishers[0], 1, corrections()),
+        ("inserted event", &publishers[1], 1, event("a", 1, "1.25").into()),
     ] {
         golden.text(name, payload.escape_ascii());
-        let mapped = map(lane, number, &payload);
+        let mapped = map(publisher, number, &payload);
         let (_, summary) = mapped.deltas.iter().find(|(slot, _)| *slot == META_SLOT).unwrap();
         golden.bytes(&format!("{name}: summary"), summary);
         assert_eq!(Summary::decode(summary).unwrap().records.len(), usize::from(number == 0));

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_stream::{GoneSpan, StreamPlan, WindowKey};
+use cortado_stream::{RetiredSpan, StreamPlan, WindowKey};
 use cortado_windows::{Span, part_of};
 
 use super::span::SpanSum;
@@ -22,9 +22,9 @@ const OTHERS: &str = "(others)";
 
 impl Windows {
     /// Begins with the sums that a checkpoint has of retired windows.
-    pub(crate) fn resumed(retired: &[GoneSpan]) -> Self {
+    pub(crate) fn resumed(retired: &[RetiredSpan]) -> Self {
         let mut all = Self::default();
-        for GoneSpan { key, windows, paths } in retired {
+        for RetiredSpan { key, windows, paths } in retired {
             let paths = paths.iter().filter(|(path, _)| Span::has_path(*key, path));
             let paths = paths.map(|(path, count)| (all.texts.share(path), *count)).collect();
             all.spans.insert(*key, SpanSum::new(*windows, paths));
@@ -33,7 +33,7 @@ impl Windows {
     }
 
     /// What the windows that end by a time add to the spans that go on.
-    pub(crate) fn retired_spans(&self, plan: &StreamPlan, before_ms: i64) -> Vec<GoneSpan> {
+    pub(crate) fn retired_spans(&self, plan: &StreamPlan, before_ms: i64) -> Vec<RetiredSpan> {
         let is_cut = |span: &WindowKey| span.1 < before_ms && plan.span_end(*span) > before_ms;
         let span = |(key, sum): (&WindowKey, &SpanSum)| {
             let mut sum = sum.clone();
@@ -41,7 +41,7 @@ impl Windows {
             self.revisions.range(kept).for_each(|(_, last)| sum.remove(*key, &last.paths));
             let paths = sum.paths.iter().filter(|(_, count)| **count > 0);
             let paths = paths.map(|(path, count)| (path.to_string(), *count)).collect();
-            GoneSpan { key: *key, windows: sum.windows, paths }
+            RetiredSpan { key: *key, windows: sum.windows, paths }
         };
         let cut = self.spans.iter().filter(|(key, _)| is_cut(key));
         cut.map(span).filter(|span| span.windows > 0).collect()
