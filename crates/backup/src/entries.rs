@@ -60,13 +60,13 @@ fn join(pieces: &[Entry]) -> Result<Entry, Error> {
         )));
     }
     let mut deltas = Vec::from_iter(pieces.iter().flat_map(|piece| {
-        piece.head.parts.iter().copied().zip(piece.deltas().map(|(_, delta)| delta))
+        piece.head.deltas.iter().copied().zip(piece.deltas().map(|(_, delta)| delta))
     }));
-    deltas.sort_by_key(|(part, _)| part.slot);
-    let (parts, deltas): (_, Vec<_>) = deltas.into_iter().unzip();
+    deltas.sort_by_key(|(head, _)| head.slot);
+    let (heads, deltas): (_, Vec<_>) = deltas.into_iter().unzip();
     let slots = pieces.iter().fold(SlotSet::EMPTY, |all, piece| all.or(piece.head.slots));
     Ok(Entry {
-        head: EntryHead { key, source, slots, parts, vacant: SlotSet::EMPTY },
+        head: EntryHead { key, source, slots, deltas: heads, vacant: SlotSet::EMPTY },
         data: deltas.concat().into(),
     })
 }

@@ -204,7 +204,7 @@ fn moved(mut entry: Entry, to: JobId, file: &File) -> Entry {
     if to.is_part() {
         let home = home_slot(to, 0, head.key.number, file.extent.slots.len() as u8);
         (head.source, head.slots) = (Source::default(), SlotSet::one(home));
-        head.parts.iter_mut().for_each(|part| part.slot = home);
+        head.deltas.iter_mut().for_each(|delta| delta.slot = home);
     }
     entry
 }

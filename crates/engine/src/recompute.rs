@@ -223,7 +223,7 @@ impl Batches for Recompute {
                 cached.try_for_each(|(number, block)| visit(Held::Cached(*number, block)))?;
                 let mut blocks = self.stored.get(&load.job).into_iter().flatten();
                 blocks.try_for_each(|(number, block)| {
-                    visit(Held::Parts(*number, &in_memory(&block.read()?)))
+                    visit(Held::Ranges(*number, &in_memory(&block.read()?)))
                 })
             }
             Source::Stream(_) | Source::View(_) => Ok(()),

@@ -36,7 +36,7 @@ const HEAD: usize = 21;
 const MANY_TEXTS: (i64, i64) = (1, u32::MAX as i64);
 
 /// Reads some bytes of a batch without a check; `None` beyond its end.
-pub(crate) type Parts<'p> = &'p dyn Fn(Range<usize>) -> Option<Bytes>;
+pub(crate) type ReadRange<'p> = &'p dyn Fn(Range<usize>) -> Option<Bytes>;
 
 /// The least and the greatest value of each column that has one.
 pub(crate) type Bounds = Vec<Option<(Bound, Bound)>>;
@@ -188,7 +188,7 @@ fn hull(ranges: impl Iterator<Item = (i64, i64)>) -> Option<(i64, i64)> {
 
 /// A batch whose head is read and checked.
 pub struct StoredBatch<'p> {
-    parts: Parts<'p>,
+    parts: ReadRange<'p>,
     head: Head,
 }
 
@@ -202,7 +202,7 @@ pub struct Head {
 }
 
 impl<'p> StoredBatch<'p> {
-    pub fn open(parts: Parts<'p>) -> Result<Self, FinalError> {
+    pub fn open(parts: ReadRange<'p>) -> Result<Self, FinalError> {
         Ok(Self { parts, head: Head::read(parts)? })
     }
 
@@ -224,7 +224,7 @@ impl Deref for StoredBatch<'_> {
 }
 
 impl Head {
-    fn read(parts: Parts<'_>) -> Result<Self, FinalError> {
+    fn read(parts: ReadRange<'_>) -> Result<Self, FinalError> {
         let open = || {
             let fixed = parts(0..HEAD)?;
             let owner = u64::from_le_bytes(fixed.get(OWNER)?.try_into().ok()?);
@@ -288,11 +288,16 @@ impl Head {
         })
     }
 
-    fn decode(&self, parts: Parts<'_>, column: usize, ty: Type) -> Result<Vector, FinalError> {
+    fn decode(&self, parts: ReadRange<'_>, column: usize, ty: Type) -> Result<Vector, FinalError> {
         Ok(Rc::unwrap_or_clone(self.load(parts, column, ty)?.decode(None)?))
     }
 
-    fn load(&self, parts: Parts<'_>, column: usize, ty: Type) -> Result<LazyVector, FinalError> {
+    fn load(
+        &self,
+        parts: ReadRange<'_>,
+        column: usize,
+        ty: Type,
+    ) -> Result<LazyVector, FinalError> {
         let read = || {
             let Described { len, hash, .. } = *self.content.columns.get(column)?;
             let (mut bytes, len) = (parts(self.places[column].clone())?, len as usize);

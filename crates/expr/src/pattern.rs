@@ -17,12 +17,12 @@ const CHARACTERS: usize = 256;
 /// A pattern, cut at each `%`.
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {
-    parts: Vec<Part>,
+    sections: Vec<Section>,
 }
 
 /// What stands between two `%`.
 #[derive(Clone, Debug, Default)]
-struct Part {
+struct Section {
     pieces: Vec<Piece>,
     characters: usize,
     /// Finds the first text among the pieces.
@@ -42,42 +42,42 @@ impl Pattern {
         if text.chars().count() > CHARACTERS {
             return Err(format!("a pattern has at most {CHARACTERS} characters").into());
         }
-        let mut parts = vec![Part::default()];
+        let mut sections = vec![Section::default()];
         let mut chars = text.chars();
         while let Some(character) = chars.next() {
-            let part = parts.last_mut().expect("there is always one");
+            let section = sections.last_mut().expect("there is always one");
             match character {
                 _ if Some(character) == escape => {
                     let next = chars.next();
-                    part.push(
+                    section.push(
                         next.ok_or_else(|| format!("the pattern '{text}' ends with its escape"))?,
                     );
                 }
-                '%' => parts.push(Part::default()),
-                '_' => part.push_any(),
-                _ => part.push(character),
+                '%' => sections.push(Section::default()),
+                '_' => section.push_any(),
+                _ => section.push(character),
             }
         }
-        for part in &mut parts {
-            part.finder = part.pieces.iter().find_map(|piece| match piece {
+        for section in &mut sections {
+            section.finder = section.pieces.iter().find_map(|piece| match piece {
                 Piece::Text(text) => Some(Finder::new(text).into_owned()),
                 Piece::Any(_) => None,
             });
         }
-        Ok(Self { parts })
+        Ok(Self { sections })
     }
 
-    /// Whether a text is like the pattern. Each part is taken at its first place, which leaves the most
+    /// Whether a text is like the pattern. Each section is taken at its first place, which leaves the most
     /// to the following ones.
     pub(crate) fn matches(&self, text: &[u8]) -> bool {
-        let (Some((first, rest)), Some(last)) = (self.parts.split_first(), self.parts.last())
+        let (Some((first, rest)), Some(last)) = (self.sections.split_first(), self.sections.last())
         else {
             return false;
         };
         let Some(mut at) = first.end_at(text, 0) else { return false };
         let Some((_, middle)) = rest.split_last() else { return at == text.len() };
-        for part in middle {
-            match part.find(text, at) {
+        for section in middle {
+            match section.find(text, at) {
                 Some(end) => at = end,
                 None => return false,
             }
@@ -87,7 +87,7 @@ impl Pattern {
     }
 }
 
-impl Part {
+impl Section {
     fn push(&mut self, character: char) {
         self.characters += 1;
         let mut bytes = [0; 4];
@@ -106,12 +106,12 @@ impl Part {
         }
     }
 
-    /// Where the part ends if it starts at this place.
+    /// Where the section ends if it starts at this place.
     fn end_at(&self, text: &[u8], at: usize) -> Option<usize> {
         end_of(&self.pieces, text, at)
     }
 
-    /// Where the part ends at its first place from here on.
+    /// Where the section ends at its first place from here on.
     fn find(&self, text: &[u8], mut at: usize) -> Option<usize> {
         let mut pieces = &self.pieces[..];
         if let [Piece::Any(count), rest @ ..] = pieces {

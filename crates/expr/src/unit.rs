@@ -17,7 +17,7 @@ pub(super) const PARTS: &str = "year, isoyear, half, quarter, month, week, day, 
 
 /// A part that `extract` can name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum Extracted {
     Date(DatePart),
     Clock(ClockPart),
     Epoch,
@@ -42,7 +42,7 @@ pub(super) fn unit(name: &str) -> Option<Unit> {
 }
 
 /// The part of this name.
-pub(super) fn part(name: &str) -> Option<Part> {
+pub(super) fn part(name: &str) -> Option<Extracted> {
     let name = name.to_ascii_lowercase();
     let date = match name.as_str() {
         "isoyear" => DatePart::IsoYear,
@@ -50,21 +50,21 @@ pub(super) fn part(name: &str) -> Option<Part> {
         "dow" | "dayofweek" => DatePart::DayOfWeek,
         "isodow" => DatePart::IsoDayOfWeek,
         "doy" | "dayofyear" => DatePart::DayOfYear,
-        "epoch" => return Some(Part::Epoch),
+        "epoch" => return Some(Extracted::Epoch),
         _ => match unit(&name)? {
             Unit::Year => DatePart::Year,
             Unit::Quarter => DatePart::Quarter,
             Unit::Month => DatePart::Month,
             Unit::Week => DatePart::Week,
             Unit::Day => DatePart::Day,
-            Unit::Hour => return Some(Part::Clock(ClockPart::Hour)),
-            Unit::Minute => return Some(Part::Clock(ClockPart::Minute)),
-            Unit::Second => return Some(Part::Clock(ClockPart::Second)),
-            Unit::Millisecond => return Some(Part::Clock(ClockPart::Millisecond)),
-            Unit::Microsecond => return Some(Part::Clock(ClockPart::Microsecond)),
+            Unit::Hour => return Some(Extracted::Clock(ClockPart::Hour)),
+            Unit::Minute => return Some(Extracted::Clock(ClockPart::Minute)),
+            Unit::Second => return Some(Extracted::Clock(ClockPart::Second)),
+            Unit::Millisecond => return Some(Extracted::Clock(ClockPart::Millisecond)),
+            Unit::Microsecond => return Some(Extracted::Clock(ClockPart::Microsecond)),
         },
     };
-    Some(Part::Date(date))
+    Some(Extracted::Date(date))
 }
 
 /// Reads the intervals that all versions of the language know: `90` with a unit after it, or `1 month -2 days 03:30`. `None` if it is

@@ -277,7 +277,7 @@ pub struct Source {
 
 /// A delta's place in the entry's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
+pub struct DeltaHead {
     /// The slot of the delta.
     pub slot: Slot,
     /// Its length in bytes.
@@ -296,7 +296,7 @@ pub struct EntryHead {
     /// The slots for which the entry has a delta, empty or not.
     pub slots: SlotSet,
     /// The deltas that are not empty, in slot order.
-    pub parts: Vec<Part>,
+    pub deltas: Vec<DeltaHead>,
     /// The slots in which a sparse batch of events has nothing, and which no node stores. Every copy of any slot names
     /// them, so the meta slot proves what is complete. They are encoded behind the head, if there are any.
     #[serde(skip)]
@@ -306,9 +306,9 @@ pub struct EntryHead {
 /// An entry: head and data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Key, source, slots and parts.
+    /// Key, source, slots and the heads of the deltas.
     pub head: EntryHead,
-    /// The deltas of [`EntryHead::parts`], one after the other.
+    /// The deltas of [`EntryHead::deltas`], one after the other.
     pub data: Bytes,
 }
 
@@ -322,14 +322,15 @@ impl Entry {
     pub fn new(key: EntryKey, source: Source, slots: SlotSet, deltas: &[(Slot, Bytes)]) -> Self {
         debug_assert!(deltas.windows(2).all(|pair| pair[0].0 < pair[1].0));
         let mut data = BytesMut::with_capacity(deltas.iter().map(|(_, d)| d.len()).sum());
-        let mut parts = Vec::with_capacity(deltas.len());
+        let mut heads = Vec::with_capacity(deltas.len());
         for (slot, delta) in deltas.iter().filter(|(_, delta)| !delta.is_empty()) {
             debug_assert!(slots.contains(*slot));
             data.put_slice(delta);
-            parts.push(Part { slot: *slot, len: delta.len() as u32, hash: content_hash(delta) });
+            let (slot, len) = (*slot, delta.len() as u32);
+            heads.push(DeltaHead { slot, len, hash: content_hash(delta) });
         }
         let vacant = SlotSet::EMPTY;
-        Self { head: EntryHead { key, source, slots, parts, vacant }, data: data.freeze() }
+        Self { head: EntryHead { key, source, slots, deltas: heads, vacant }, data: data.freeze() }
     }
 
     /// An entry with a delta for the meta slot only.
@@ -393,9 +394,9 @@ impl Entry {
             return None;
         }
         let mut at = 0;
-        for part in &self.head.parts {
-            let end = at + part.len as usize;
-            if part.slot == slot {
+        for delta in &self.head.deltas {
+            let end = at + delta.len as usize;
+            if delta.slot == slot {
                 return Some(self.data.slice(at..end));
             }
             at = end;
@@ -406,10 +407,10 @@ impl Entry {
     /// The deltas that are not empty, in slot order.
     pub fn deltas(&self) -> impl Iterator<Item = (Slot, Bytes)> {
         let mut at = 0;
-        self.head.parts.iter().map(move |part| {
+        self.head.deltas.iter().map(move |delta| {
             let start = at;
-            at += part.len as usize;
-            (part.slot, self.data.slice(start..at))
+            at += delta.len as usize;
+            (delta.slot, self.data.slice(start..at))
         })
     }
 
@@ -456,8 +457,8 @@ impl EntryHead {
     /// The same head, speaking only for those of `slots` it speaks for now.
     #[must_use]
     pub fn restrict(&self, slots: SlotSet) -> Self {
-        let parts = self.parts.iter().filter(|part| slots.contains(part.slot));
-        Self { slots: self.slots.and(slots), parts: parts.copied().collect(), ..*self }
+        let deltas = self.deltas.iter().filter(|delta| slots.contains(delta.slot));
+        Self { slots: self.slots.and(slots), deltas: deltas.copied().collect(), ..*self }
     }
 
     /// Whether it is a *share*: the slots that one worker adds to a part or to an output, whose meta slot the coordinator writes.
@@ -467,18 +468,18 @@ impl EntryHead {
     }
 
     fn data_len(&self) -> u64 {
-        self.parts.iter().map(|part| u64::from(part.len)).sum()
+        self.deltas.iter().map(|delta| u64::from(delta.len)).sum()
     }
 
     /// The content hash of a slot's delta; [`EMPTY_HASH`] if it is empty.
     #[must_use]
     pub fn hash(&self, slot: Slot) -> u64 {
-        self.parts.iter().find(|part| part.slot == slot).map_or(EMPTY_HASH, |part| part.hash)
+        self.deltas.iter().find(|delta| delta.slot == slot).map_or(EMPTY_HASH, |delta| delta.hash)
     }
 
     fn check(&self, data_len: u64) -> Result<(), FrameError> {
-        let ordered = self.parts.windows(2).all(|pair| pair[0].slot < pair[1].slot);
-        let inside = self.parts.iter().all(|part| self.slots.contains(part.slot));
+        let ordered = self.deltas.windows(2).all(|pair| pair[0].slot < pair[1].slot);
+        let inside = self.deltas.iter().all(|delta| self.slots.contains(delta.slot));
         let apart = self.vacant.is_empty()
             || self.key.edge.is_publisher()
                 && self.vacant.and(self.slots.or(SlotSet::META)).is_empty();

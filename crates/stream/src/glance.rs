@@ -41,7 +41,7 @@ pub fn glance(plan: &StreamPlan, rules: Rules, line: &[u8]) -> Option<Claimed> {
     let mut json = serde_json::Deserializer::from_slice(line);
     let kept = Keep(time.field()).deserialize(&mut json).ok()?;
     json.end().ok()?;
-    let own = time.own(Part::Event(&kept), rules);
+    let own = time.own(KeptJson::Event(&kept), rules);
     Some(own.map_or(Claimed::Nothing, |own| own.map_or(Claimed::Arrival, Claimed::At)))
 }
 
@@ -60,12 +60,12 @@ type Kept<'f> = [Option<(&'f str, Value)>; 2];
 
 /// The kept members of an event, or a value in them.
 #[derive(Clone, Copy)]
-enum Part<'e> {
+enum KeptJson<'e> {
     Event(&'e Kept<'e>),
     Value(&'e Value),
 }
 
-impl<'e> Json<'e> for Part<'e> {
+impl<'e> Json<'e> for KeptJson<'e> {
     fn member(self, name: &str) -> Option<Self> {
         match self {
             Self::Event(kept) => {

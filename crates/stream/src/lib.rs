@@ -33,12 +33,12 @@ mod map;
 mod mismatch;
 mod outputs;
 mod packed_rows;
-mod parts;
 mod plan;
 mod reason;
 mod recount;
 pub mod rekey;
 mod retirement;
+mod round_entries;
 mod row_id;
 pub mod rows;
 mod scan;
@@ -78,7 +78,6 @@ pub use map::{
 pub use mismatch::Mismatch;
 pub use outputs::{Attachment, OutputBatch, OutputRow, PublishedWindow};
 pub use packed_rows::PackedRows;
-pub use parts::{EncodedRound, OutputEntry, Part, ROW_OVERHEAD};
 pub use plan::identity::untimed;
 pub use plan::sent_time::SentTime;
 pub use plan::{
@@ -91,6 +90,7 @@ pub use recount::{Comparison, Difference, NotValid, Recount, Recounted, RowAt, m
 pub use retirement::{
     Checkpoint, EndedPublishers, LateBatch, RetiredOutput, RetiredSource, RetiredSpan,
 };
+pub use round_entries::{EncodedRound, OutputEntry, ROW_OVERHEAD, Trailer};
 pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};

@@ -143,7 +143,7 @@ impl TimeFormat {
             Self::Any(all) => all.iter().find_map(|format| format.timestamp(field, days, zone)),
             Self::Unix { scale } => instant::from_nanos(unix(field, *scale)?),
             Self::Pattern(items) => {
-                let (day, clock) = Parts::read(items, field)?;
+                let (day, clock) = Parsed::read(items, field)?;
                 clock.on(day, zone)
             }
         }
@@ -159,7 +159,7 @@ impl TimeFormat {
                 let instant = instant::from_nanos(unix(field, *scale)?)?;
                 Some(instant::parts(instant).0)
             }
-            Self::Pattern(items) => Some(Parts::read(items, field)?.0),
+            Self::Pattern(items) => Some(Parsed::read(items, field)?.0),
         }
     }
 }
@@ -207,7 +207,7 @@ fn directive(byte: Option<u8>, items: &mut Vec<Item>) -> Option<()> {
 }
 
 /// What a pattern has found so far.
-struct Parts<'f> {
+struct Parsed<'f> {
     rest: &'f [u8],
     year: u32,
     month: u32,
@@ -216,7 +216,7 @@ struct Parts<'f> {
     clock: Clock,
 }
 
-impl<'f> Parts<'f> {
+impl<'f> Parsed<'f> {
     /// The day and the time of day of a whole field.
     fn read(items: &[Item], field: &'f [u8]) -> Option<(i64, Clock)> {
         let clock = Clock::MIDNIGHT;

@@ -514,11 +514,11 @@ pub(crate) fn mapped(
     let source = Source { rows: mapped.rows, ..source };
     debug_assert!(mapped.deltas.last().is_some_and(|(slot, _)| *slot == META_SLOT));
     let mut entry = Entry::new(key, source, slots, &mapped.deltas);
-    for part in &mut entry.head.parts {
-        part.hash = mapped.identity(part.slot).unwrap_or(part.hash);
+    for delta in &mut entry.head.deltas {
+        delta.hash = mapped.identity(delta.slot).unwrap_or(delta.hash);
     }
-    if is_sparse && entry.head.parts.len() <= SPARSE_SLOTS + 1 {
-        entry.head.slots = entry.head.parts.iter().map(|part| part.slot).collect();
+    if is_sparse && entry.head.deltas.len() <= SPARSE_SLOTS + 1 {
+        entry.head.slots = entry.head.deltas.iter().map(|delta| delta.slot).collect();
         entry.head.vacant = slots.minus(entry.head.slots);
     }
     Some((entry, ticket, mapped.rejected))

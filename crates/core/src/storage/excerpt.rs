@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use cortado_engine::FinalError;
 use cortado_engine::blocks::in_memory;
-use cortado_protocol::entry::{Entry, EntryHead, Part, Source};
+use cortado_protocol::entry::{DeltaHead, Entry, EntryHead, Source};
 use cortado_protocol::{Slot, SlotSet, content_hash};
 use cortado_stream::{VisitBlock, delta_identity};
 use std::cell::RefCell;
@@ -36,10 +36,10 @@ pub struct Excerpt {
 /// A sum over the slots and hashes of an entry's deltas. Slots with empty deltas add nothing. Two
 /// sums over the same slots are equal if the deltas are, and otherwise only by chance.
 pub(crate) fn check_of(head: &EntryHead, slots: SlotSet) -> u64 {
-    let parts = head.parts.iter().filter(|part| slots.contains(part.slot));
-    parts.fold(0, |sum, part| {
+    let deltas = head.deltas.iter().filter(|delta| slots.contains(delta.slot));
+    deltas.fold(0, |sum, delta| {
         // The finaliser of SplitMix64 (Steele, Lea and Flood, OOPSLA 2014).
-        let mut mixed = part.hash.wrapping_add(u64::from(part.slot.0) << 56 | 1);
+        let mut mixed = delta.hash.wrapping_add(u64::from(delta.slot.0) << 56 | 1);
         mixed = (mixed ^ mixed >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
         sum.wrapping_add(mixed ^ mixed >> 31)
@@ -72,13 +72,13 @@ impl Excerpt {
         let is_known = (head.key, head.source) == (key, known.source)
             && head.slots.contains_all(known.slots)
             && check_of(&head, known.slots) == known.check;
-        if !is_known || at + len_of(&head.parts) != record.len as usize {
+        if !is_known || at + len_of(&head.deltas) != record.len as usize {
             return None;
         }
         let excerpt = head.restrict(slots);
-        let (mut data, mut filled) = (vec![0; len_of(&excerpt.parts)], 0);
-        let is_wanted = |part: &Part| slots.contains(part.slot);
-        for run in head.parts.chunk_by(|a, b| is_wanted(a) == is_wanted(b)) {
+        let (mut data, mut filled) = (vec![0; len_of(&excerpt.deltas)], 0);
+        let is_wanted = |delta: &DeltaHead| slots.contains(delta.slot);
+        for run in head.deltas.chunk_by(|a, b| is_wanted(a) == is_wanted(b)) {
             let len = len_of(run);
             if is_wanted(&run[0]) {
                 records.read_unchecked(record, at, &mut data[filled..][..len])?;
@@ -87,9 +87,9 @@ impl Excerpt {
             at += len;
         }
         let entry = Entry { head: excerpt, data: Bytes::from(data) };
-        let is_intact = entry.deltas().zip(&entry.head.parts).all(|((_, delta), part)| {
-            content_hash(&delta) == part.hash
-                || key.edge.is_publisher() && delta_identity(&delta) == Some(part.hash)
+        let is_intact = entry.deltas().zip(&entry.head.deltas).all(|((_, bytes), delta)| {
+            content_hash(&bytes) == delta.hash
+                || key.edge.is_publisher() && delta_identity(&bytes) == Some(delta.hash)
         });
         is_intact.then_some(entry)
     }
@@ -125,10 +125,10 @@ pub(crate) fn home_of<'r>(
         Err(_) => read_head(record, records)?,
     };
     // The home slot comes before the meta slot.
-    let at = head.parts.iter().position(|part| head.key == key && slots.contains(part.slot))?;
+    let at = head.deltas.iter().position(|delta| head.key == key && slots.contains(delta.slot))?;
     let (home, start) = (
-        head.parts[at],
-        start + head.parts[..at].iter().map(|part| part.len as usize).sum::<usize>(),
+        head.deltas[at],
+        start + head.deltas[..at].iter().map(|delta| delta.len as usize).sum::<usize>(),
     );
     let len = home.len.min(record.len) as usize;
     // The bytes that were read last, with their place in the record.
@@ -170,8 +170,8 @@ pub(crate) fn visit_block(
     }
 }
 
-fn len_of(parts: &[Part]) -> usize {
-    parts.iter().map(|part| part.len as usize).sum()
+fn len_of(deltas: &[DeltaHead]) -> usize {
+    deltas.iter().map(|delta| delta.len as usize).sum()
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ pub fn head_len(key: &EntryKey, bytes: &[u8]) -> usize {
 pub(crate) fn block_entry(key: EntryKey, slots: u8, block: Bytes) -> Entry {
     let (home, identity) = (home_slot(key.job, 0, key.number, slots), whole::identity(&block));
     let mut entry = Entry::new(key, Source::default(), SlotSet::one(home), &[(home, block)]);
-    entry.head.parts.iter_mut().for_each(|part| part.hash = identity.unwrap_or(part.hash));
+    entry.head.deltas.iter_mut().for_each(|delta| delta.hash = identity.unwrap_or(delta.hash));
     entry
 }
 

@@ -68,7 +68,7 @@ fn name_of(head: &EntryHead) -> Name {
 /// A head without the lengths of its deltas, which depend on whether these carry values, and without its age.
 fn content_of(head: &EntryHead) -> EntryHead {
     let mut head = EntryHead { source: without_age(head.key, head.source), ..head.clone() };
-    head.parts.iter_mut().for_each(|part| part.len = 0);
+    head.deltas.iter_mut().for_each(|delta| delta.len = 0);
     head
 }
 

@@ -44,7 +44,7 @@ pub enum Held<'a> {
     Whole(Bytes),
     /// The number of a part's block, and unchecked reads of it; `None` beyond its end. If they give
     /// [`FinalError::Damaged`], nothing of the batch was counted.
-    Parts(u64, &'a dyn Fn(Range<usize>) -> Option<Bytes>),
+    Ranges(u64, &'a dyn Fn(Range<usize>) -> Option<Bytes>),
     /// The number of a part's block, and the block.
     Cached(u64, &'a CachedBlock),
 }

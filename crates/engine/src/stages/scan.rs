@@ -46,7 +46,7 @@ impl Scanner<'_> {
                 let deltas = match held {
                     Held::Partition(partition, delta) => vec![(partition, delta)],
                     Held::Whole(delta) => whole::unpack(&delta)?,
-                    Held::Parts(..) | Held::Cached(..) => return Err(FinalError::Damaged),
+                    Held::Ranges(..) | Held::Cached(..) => return Err(FinalError::Damaged),
                 };
                 for (partition, delta) in deltas {
                     let mut reader = Reader(&delta);
@@ -123,7 +123,7 @@ impl Scanner<'_> {
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
                 let chunk = match held {
-                    Held::Parts(number, parts) => {
+                    Held::Ranges(number, parts) => {
                         let batch = StoredBatch::open(parts)?;
                         let rows = self.rows_of(&batch, *owner, &spans)?;
                         passing(number, &batch, rows, &|place, ty| batch.lazy_column(place, ty))?

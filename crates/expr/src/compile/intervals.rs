@@ -13,7 +13,7 @@ use crate::error::CompileError;
 use crate::function::{ClockPart, Function, Unit};
 use crate::program::Arithmetic::{self, Add, Divide, Multiply, Subtract};
 use crate::program::NodeId;
-use crate::unit::{self, Part};
+use crate::unit::{self, Extracted};
 
 /// The arguments of `make_interval`.
 const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
@@ -87,16 +87,16 @@ impl Compiler<'_> {
     }
 
     /// Compiles `extract` of an interval.
-    pub(super) fn interval_part(&mut self, name: &str, part: Part, node: NodeId) -> Compiled {
+    pub(super) fn interval_part(&mut self, name: &str, part: Extracted, node: NodeId) -> Compiled {
         let node = self.convert(node, Interval)?;
         let scale = match part {
-            Part::Epoch => {
+            Extracted::Epoch => {
                 return self
                     .invoke_as(name, "interval_epoch", &[node])
                     .and_then(|seconds| self.shown_epoch(seconds, Interval));
             }
-            Part::Clock(ClockPart::Second) => 6,
-            Part::Clock(ClockPart::Millisecond) => 3,
+            Extracted::Clock(ClockPart::Second) => 6,
+            Extracted::Clock(ClockPart::Millisecond) => 3,
             _ if unit::unit(name).is_some_and(|unit| unit != Unit::Week) => 0,
             _ => {
                 return Err(format!(

@@ -13,7 +13,7 @@ use crate::function::{ClockPart, Function, Interval, Rounding, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::remarks::Correction;
 use crate::time_pattern;
-use crate::unit::{self, PARTS, Part, UNITS};
+use crate::unit::{self, Extracted, PARTS, UNITS};
 
 /// Fractional digits of seconds since 1970.
 const EPOCH_SCALE: u8 = 9;
@@ -32,12 +32,14 @@ impl Compiler<'_> {
         let wrong =
             |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp").into());
         match (part, self.ty(node)) {
-            (_, Type::Interval) | (Part::Epoch, Type::Time) => self.interval_part(name, part, node),
-            (Part::Date(part), Date | Timestamp | LocalTimestamp) => {
+            (_, Type::Interval) | (Extracted::Epoch, Type::Time) => {
+                self.interval_part(name, part, node)
+            }
+            (Extracted::Date(part), Date | Timestamp | LocalTimestamp) => {
                 let number = self.date_part(part, Type::Int, node);
                 Ok(self.divisible(number))
             }
-            (Part::Clock(part), Timestamp | LocalTimestamp | Type::Time) => {
+            (Extracted::Clock(part), Timestamp | LocalTimestamp | Type::Time) => {
                 let scale = match part {
                     _ if !self.program.has(Choice::Functions) => {
                         return Ok(self.clock_part(part, node));
@@ -50,7 +52,7 @@ impl Compiler<'_> {
                     self.clock_part(if scale > 0 { ClockPart::Microsecond } else { part }, node);
                 Ok(self.call(Function::Relabel, Type::Decimal(scale), &[number], false))
             }
-            (Part::Epoch, ty @ (Date | Timestamp | LocalTimestamp)) => {
+            (Extracted::Epoch, ty @ (Date | Timestamp | LocalTimestamp)) => {
                 let node = self.as_local(node);
                 let seconds =
                     self.call(Function::Epoch, Type::Decimal(EPOCH_SCALE), &[node], false);

@@ -9,7 +9,7 @@ use cortado_types::batch::Column;
 use cortado_types::{Type, instant};
 
 pub(crate) use self::layout::Layout;
-use self::write::Parts;
+use self::write::TimeFields;
 use super::picture::Latest;
 use crate::arena::{Full, StringArena};
 use crate::arguments::Arguments;
@@ -24,8 +24,8 @@ pub(crate) fn to_text<'a>(
     arguments.rowwise(usize::MAX, arena, |row| {
         let (day, nanos) = instant::parts(row.narrow(0));
         let parts = match arguments.types[0] {
-            Type::Timestamp => Parts::in_zone(day, nanos, row.zone(2)?),
-            _ => Parts::local(day, nanos),
+            Type::Timestamp => TimeFields::in_zone(day, nanos, row.zone(2)?),
+            _ => TimeFields::local(day, nanos),
         };
         value(layouts.with(row.text(1), |layout| parts?.written(layout))?)
     })
@@ -38,7 +38,7 @@ pub(crate) fn span_to_text<'a>(
 ) -> Result<Column, Full> {
     let layouts = Latest::new(Layout::parse_for_spans);
     arguments.rowwise(usize::MAX, arena, |row| {
-        let parts = Parts::of_span(row.narrow(0), row.narrow(1), row.number(2));
+        let parts = TimeFields::of_span(row.narrow(0), row.narrow(1), row.number(2));
         value(layouts.with(row.text(3), |layout| parts?.written(layout))?)
     })
 }

@@ -18,13 +18,13 @@ use super::windowing::Over;
 
 /// A window with what it takes from a named one.
 #[derive(Default)]
-struct Parts<'q> {
+struct Clauses<'q> {
     partition: &'q [Expr],
     order: &'q [OrderByExpr],
     frame: Option<&'q WindowFrame>,
 }
 
-impl<'q> Parts<'q> {
+impl<'q> Clauses<'q> {
     fn named(name: &Ident, known: &'q [NamedWindowDefinition]) -> Binding<Self> {
         match matching(name, known.iter().enumerate(), |(_, window)| &window.0.value)[..] {
             [(at, NamedWindowDefinition(_, window))] => match window {
@@ -60,8 +60,8 @@ impl<'q> Parts<'q> {
 impl Block<'_, '_> {
     pub(super) fn over(&mut self, window: &WindowType, at: Span) -> Binding<Over> {
         let parts = match window {
-            WindowType::WindowSpec(spec) => Parts::of(spec, self.named_windows)?,
-            WindowType::NamedWindow(name) => Parts::named(name, self.named_windows)?,
+            WindowType::WindowSpec(spec) => Clauses::of(spec, self.named_windows)?,
+            WindowType::NamedWindow(name) => Clauses::named(name, self.named_windows)?,
         };
         let (mut over, keys) =
             (Over::ALL, keys_of(parts.order, self.binder.has(Choice::GreatNulls))?);

@@ -14,14 +14,14 @@ pub(super) fn condition(node: NodeId, scalars: &Scalars) -> Condition {
 }
 
 /// Some joined tables.
-pub(super) struct Part {
+pub(super) struct Subplan {
     pub(super) relation: Relation,
     pub(super) columns: Columns,
     pub(super) estimate: Estimate,
 }
 
-impl Part {
-    /// Joins another part, and takes those of the `open` conditions that read only these two.
+impl Subplan {
+    /// Joins another subplan, and takes those of the `open` conditions that read only these two.
     pub(super) fn join(
         self,
         right: Self,

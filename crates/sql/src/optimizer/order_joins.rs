@@ -1,13 +1,13 @@
 //! Orders inner joins. A semi join by equalities moves to the table that it filters.
 //!
-//! Where no [search](super::search_joins) finds the order, the two connected parts with the smallest result are joined first
+//! Where no [search](super::search_joins) finds the order, the two connected subplans with the smallest result are joined first
 //! (Fegaras, "A New Heuristic for Optimizing Large Queries", 1998).
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{Join, JoinKind, Relation, Scalars};
 
 use super::estimate::{Estimate, Statistics};
-use super::joined::{Condition, Part, condition};
+use super::joined::{Condition, Subplan, condition};
 use super::search_joins;
 use super::tree::{as_key, can_fail, columns};
 use crate::Optimizer;
@@ -42,7 +42,7 @@ pub(super) fn apply(
             .collect();
         return statistics.of(relation, &inputs, scalars);
     }
-    let (mut parts, mut conditions, mut open) = (Vec::new(), Vec::new(), vec![relation.take()]);
+    let (mut subplans, mut conditions, mut open) = (Vec::new(), Vec::new(), vec![relation.take()]);
     while let Some(mut next) = open.pop() {
         sink_semi_join(&mut next, scalars);
         match next {
@@ -52,21 +52,21 @@ pub(super) fn apply(
             }
             mut relation => {
                 let estimate = apply(&mut relation, scalars, statistics);
-                parts.push(Part { columns: columns(&relation), relation, estimate });
+                subplans.push(Subplan { columns: columns(&relation), relation, estimate });
             }
         }
     }
-    share_distinct(&mut parts, &conditions, scalars);
+    share_distinct(&mut subplans, &conditions, scalars);
     let mut conditions =
         Vec::from_iter(conditions.into_iter().map(|node| condition(node, scalars)));
     let searched = (statistics.version >= Optimizer::V2)
-        .then(|| search_joins::apply(&mut parts, &conditions, scalars, statistics));
+        .then(|| search_joins::apply(&mut subplans, &conditions, scalars, statistics));
     let whole = searched.flatten().unwrap_or_else(|| {
-        while let Some((first, second)) = best_pair(&parts, &conditions, scalars, statistics) {
-            let (right, left) = (parts.remove(second), parts.remove(first));
-            parts.insert(first, left.join(right, &mut conditions, scalars, statistics));
+        while let Some((first, second)) = best_pair(&subplans, &conditions, scalars, statistics) {
+            let (right, left) = (subplans.remove(second), subplans.remove(first));
+            subplans.insert(first, left.join(right, &mut conditions, scalars, statistics));
         }
-        parts.remove(0)
+        subplans.remove(0)
     });
     *relation = whole.relation;
     whole.estimate
@@ -103,25 +103,27 @@ fn sink_semi_join(relation: &mut Relation, scalars: &Scalars) {
 }
 
 /// Columns that are equated have at most as many values as the one with the fewest.
-fn share_distinct(parts: &mut [Part], conditions: &[NodeId], scalars: &Scalars) {
+fn share_distinct(subplans: &mut [Subplan], conditions: &[NodeId], scalars: &Scalars) {
     // The second round reaches the columns that are equal through a third one.
     for node in conditions.iter().chain(conditions) {
         let Op::Compare(Comparison::Equal, one, other) = *scalars.op(*node) else { continue };
         let (Some(one), Some(other)) = (scalars.as_column(one), scalars.as_column(other)) else {
             continue;
         };
-        let known = parts.iter().flat_map(|part| [one, other].map(|id| part.estimate.distinct(id)));
+        let known = subplans
+            .iter()
+            .flat_map(|subplan| [one, other].map(|id| subplan.estimate.distinct(id)));
         let least = known.flatten().fold(f64::INFINITY, f64::min);
-        for part in &mut *parts {
-            part.estimate.limit_distinct(one, least);
-            part.estimate.limit_distinct(other, least);
+        for subplan in &mut *subplans {
+            subplan.estimate.limit_distinct(one, least);
+            subplan.estimate.limit_distinct(other, least);
         }
     }
 }
 
-/// The places of the next two parts to join, the lesser first. Parts with a key between them come before all others.
+/// The places of the next two subplans to join, the lesser first. Subplans with a key between them come before all others.
 fn best_pair(
-    parts: &[Part],
+    subplans: &[Subplan],
     conditions: &[Condition],
     scalars: &Scalars,
     statistics: Statistics<'_>,
@@ -130,11 +132,11 @@ fn best_pair(
         return None;
     }
     let mut pairs = Vec::new();
-    for (first, left) in parts.iter().enumerate() {
+    for (first, left) in subplans.iter().enumerate() {
         let near: Vec<_> =
             conditions.iter().filter(|(_, read)| !read.is_disjoint(&left.columns)).collect();
-        fuel::spend(conditions.len() + (parts.len() - first) * (1 + near.len()));
-        for (second, right) in parts.iter().enumerate().skip(first + 1) {
+        fuel::spend(conditions.len() + (subplans.len() - first) * (1 + near.len()));
+        for (second, right) in subplans.iter().enumerate().skip(first + 1) {
             let between = near.iter().filter(|(_, read)| !read.is_disjoint(&right.columns));
             let key =
                 |(node, _): &&(NodeId, _)| as_key(*node, &left.columns, &right.columns, scalars);

@@ -9,7 +9,7 @@ use cortado_logical::Scalars;
 
 use super::broadcast::{is_broadcast, width};
 use super::estimate::{Origin, Statistics};
-use super::joined::{Condition, Part, condition};
+use super::joined::{Condition, Subplan, condition};
 use super::tree::as_key;
 
 /// The search takes three times as long with each table.
@@ -56,37 +56,37 @@ impl Link {
     }
 }
 
-/// Joins all parts into one, unless they are too many or some have no key to the others.
+/// Joins all subplans into one, unless they are too many or some have no key to the others.
 pub(super) fn apply(
-    parts: &mut Vec<Part>,
+    subplans: &mut Vec<Subplan>,
     conditions: &[Condition],
     scalars: &mut Scalars,
     statistics: Statistics<'_>,
-) -> Option<Part> {
-    if !(3..=MOST_TABLES).contains(&parts.len()) {
+) -> Option<Subplan> {
+    if !(3..=MOST_TABLES).contains(&subplans.len()) {
         return None;
     }
-    let links = links_of(parts, conditions, scalars);
-    let ways = search(parts, &links, scalars, statistics)?;
+    let links = links_of(subplans, conditions, scalars);
+    let ways = search(subplans, &links, scalars, statistics)?;
     // Two tables keep their own condition. Of more tables, each join gets one equality.
     let links = Vec::from_iter(links.into_iter().filter(|link| link.ends.len() > 2));
     let is_kept = |(node, _): &&Condition| links.iter().all(|link| !link.conditions.contains(node));
     let conditions = conditions.iter().filter(is_kept).cloned().collect();
-    let parts = parts.drain(..).map(Some).collect();
-    Builder { parts, conditions, ways: &ways, links: &links, scalars, statistics }
+    let subplans = subplans.drain(..).map(Some).collect();
+    Builder { subplans, conditions, ways: &ways, links: &links, scalars, statistics }
         .join(ways.len() - 1)
 }
 
-fn links_of(parts: &[Part], conditions: &[Condition], scalars: &Scalars) -> Vec<Link> {
+fn links_of(subplans: &[Subplan], conditions: &[Condition], scalars: &Scalars) -> Vec<Link> {
     let mut links = Vec::<Link>::new();
     for (node, read) in conditions.iter().take_while(|_| !fuel::is_spent()) {
-        let reading = (0..).zip(parts).filter(|(_, part)| !part.columns.is_disjoint(read));
+        let reading = (0..).zip(subplans).filter(|(_, subplan)| !subplan.columns.is_disjoint(read));
         let [(first, left), (second, right)] = Vec::from_iter(reading)[..] else { continue };
         let Some(key) = as_key(*node, &left.columns, &right.columns, scalars) else { continue };
-        let end = |at: usize, part: &Part, value| End {
+        let end = |at: usize, subplan: &Subplan, value| End {
             table: 1 << at,
             value,
-            origin: part.estimate.origin(value, scalars),
+            origin: subplan.estimate.origin(value, scalars),
         };
         let ends = vec![end(first, left, key.left), end(second, right, key.right)];
         let mut link = Link { ends, conditions: vec![*node] };
@@ -120,14 +120,14 @@ fn can_unite(one: &Link, other: &Link, scalars: &Scalars) -> bool {
 
 /// The way for each set of tables that keys connect; `None` unless they connect all.
 fn search(
-    parts: &[Part],
+    subplans: &[Subplan],
     links: &[Link],
     scalars: &Scalars,
     statistics: Statistics<'_>,
 ) -> Option<Vec<Option<Way>>> {
-    let mut ways: Vec<Option<Way>> = vec![None; 1 << parts.len()];
-    for (at, part) in parts.iter().enumerate() {
-        let (rows, width) = (part.estimate.rows, width(&part.relation, scalars));
+    let mut ways: Vec<Option<Way>> = vec![None; 1 << subplans.len()];
+    for (at, subplan) in subplans.iter().enumerate() {
+        let (rows, width) = (subplan.estimate.rows, width(&subplan.relation, scalars));
         ways[1 << at] = Some(Way { left: 0, rows, width, cost: 0.0 });
     }
     for tables in (1..ways.len()).take_while(|_| !fuel::is_spent()) {
@@ -167,7 +167,7 @@ fn cost_of(one: Way, other: Way, rows: f64) -> f64 {
 
 struct Builder<'b> {
     /// Those that no join has yet.
-    parts: Vec<Option<Part>>,
+    subplans: Vec<Option<Subplan>>,
     conditions: Vec<Condition>,
     ways: &'b [Option<Way>],
     links: &'b [Link],
@@ -176,10 +176,10 @@ struct Builder<'b> {
 }
 
 impl Builder<'_> {
-    fn join(&mut self, tables: Tables) -> Option<Part> {
+    fn join(&mut self, tables: Tables) -> Option<Subplan> {
         let on_left = self.ways[tables]?.left;
         if on_left == 0 {
-            return self.parts[tables.trailing_zeros() as usize].take();
+            return self.subplans[tables.trailing_zeros() as usize].take();
         }
         let (left, right) = (self.join(on_left)?, self.join(tables ^ on_left)?);
         for [one, other] in

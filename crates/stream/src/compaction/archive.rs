@@ -15,7 +15,7 @@ use super::directory::{Holds, NewPart, PartInfo};
 use super::letters::contains;
 use crate::compressed::Compressed;
 use crate::outputs::{OutputBatch, OutputRow};
-use crate::parts::OutputEntry;
+use crate::round_entries::OutputEntry;
 
 /// The rows that a vacuum removes.
 #[derive(Clone, Debug, Default)]
@@ -54,7 +54,7 @@ impl Archive {
     /// Adds the rows of an entry that a filter leaves.
     pub fn add(&mut self, (edge, number): (Edge, u64), entry: OutputEntry, filter: &RowFilter) {
         let view = entry.view();
-        let OutputEntry { batch, part } = entry;
+        let OutputEntry { batch, trailer } = entry;
         let OutputBatch { cut, until_ms, mut rows, attachment, windows, outputs, .. } = batch;
         self.until_ms = self.until_ms.max(Some(until_ms));
         for row in &mut rows {
@@ -70,12 +70,12 @@ impl Archive {
         };
         let attachment = attachment.filter(|_| view.is_some_and(is_kept));
         let has_others = rows.iter().any(|row| !row.output.is_empty());
-        if attachment.is_some() || has_others || part.is_some() {
+        if attachment.is_some() || has_others || trailer.is_some() {
             (self.has_views, self.has_others) =
                 (self.has_views || attachment.is_some(), self.has_others || has_others);
             let empty = OutputBatch::new(cut, until_ms);
             let batch = OutputBatch { rows, attachment, windows, outputs, ..empty };
-            let entry = OutputEntry { batch, part }.encode();
+            let entry = OutputEntry { batch, trailer }.encode();
             self.bytes += entry.len();
             self.entries.push((number, entry));
         }

@@ -73,11 +73,11 @@ pub(super) fn index(log: &OldLog<'_>) -> Result<BTreeMap<JobId, Held>, UpgradeEr
         };
         // The meta slot comes last.
         let Some((meta, before)) =
-            head.parts.split_last().filter(|(last, _)| last.slot == META_SLOT)
+            head.deltas.split_last().filter(|(last, _)| last.slot == META_SLOT)
         else {
             return;
         };
-        let offset = data + before.iter().map(|part| part.len as usize).sum::<usize>();
+        let offset = data + before.iter().map(|delta| delta.len as usize).sum::<usize>();
         let source = Source { content: head.content, bytes: head.bytes, rows: head.rows };
         let meta = Meta {
             extent: extent.part(offset, meta.len as usize),

@@ -23,12 +23,12 @@ pub(super) struct Head {
     pub(super) bytes: u32,
     pub(super) rows: u32,
     _slots: SlotSet,
-    pub(super) parts: Vec<Part>,
+    pub(super) deltas: Vec<DeltaHead>,
 }
 
 /// A delta that is not empty.
 #[derive(Deserialize)]
-pub(super) struct Part {
+pub(super) struct DeltaHead {
     pub(super) slot: Slot,
     pub(super) len: u32,
     pub(super) hash: u64,

@@ -155,7 +155,7 @@ fn what_a_compaction_stores_has_its_released_bytes() {
         let entries = EncodedRound::new(batch.clone(), limit).entries;
         let state = entries
             .iter()
-            .flat_map(|entry| OutputEntry::decode(entry).unwrap().part.unwrap().state);
+            .flat_map(|entry| OutputEntry::decode(entry).unwrap().trailer.unwrap().state);
         assert_eq!(OutputBatch::decode(&Vec::from_iter(state)).unwrap(), batch);
     }
 }

@@ -51,7 +51,7 @@ impl Batches for LoggedBatches<'_> {
                 && is_part
                 && let Some(parts) = home_of(located, self.scratch.records)
             {
-                match visit(Held::Parts(number, &parts)) {
+                match visit(Held::Ranges(number, &parts)) {
                     // The log's checksum decides whether the record is damaged.
                     Err(FinalError::Damaged) => {}
                     Err(error) => return Err(error),
@@ -66,7 +66,7 @@ impl Batches for LoggedBatches<'_> {
             let wanted = entry.deltas().filter(|(slot, _)| located.2.contains(*slot));
             for (slot, delta) in wanted.filter(|_| unreadable.is_empty()) {
                 match (is_part, are_whole) {
-                    (true, _) => visit(Held::Parts(number, &in_memory(&delta)))?,
+                    (true, _) => visit(Held::Ranges(number, &in_memory(&delta)))?,
                     (false, true) => visit(Held::Whole(delta))?,
                     (false, false) => visit(Held::Partition(slot, delta))?,
                 }

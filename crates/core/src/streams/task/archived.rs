@@ -40,12 +40,12 @@ impl Archived {
                 entries.into_iter().filter(|(number, _)| numbers.contains(number))
             {
                 bytes += entry.len() as u64;
-                let OutputEntry { mut batch, part } =
+                let OutputEntry { mut batch, trailer } =
                     OutputEntry::decode(&entry).map_err(unreadable)?;
                 let (first, mut state) = begun.take().unwrap_or((number, Vec::new()));
-                if let Some(part) = part {
-                    state.extend_from_slice(&part.state);
-                    if part.more > 0 {
+                if let Some(trailer) = trailer {
+                    state.extend_from_slice(&trailer.state);
+                    if trailer.more > 0 {
                         begun = Some((first, state));
                         continue;
                     }

@@ -48,11 +48,11 @@ pub(super) fn state_of(
     more: &[Located],
     records: &dyn Records,
 ) -> Result<OutputBatch, Stop> {
-    let Some(part) = first.part else { return Ok(first.batch) };
-    let mut state = part.state.to_vec();
+    let Some(trailer) = first.trailer else { return Ok(first.batch) };
+    let mut state = trailer.state.to_vec();
     for located in more {
         state.extend_from_slice(
-            &read(located, records)?.part.map(|part| part.state).unwrap_or_default(),
+            &read(located, records)?.trailer.map(|trailer| trailer.state).unwrap_or_default(),
         );
         records.between();
     }
@@ -65,7 +65,7 @@ pub(super) fn row_of(
     entry: OutputEntry,
     before: impl Iterator<Item = Result<OutputEntry, Stop>>,
 ) -> Result<StreamOutput, Stop> {
-    let may_go_on = entry.part.is_some() && place.position == 0;
+    let may_go_on = entry.trailer.is_some() && place.position == 0;
     let found = entry.into_rows().map_err(unreadable)?.into_iter().nth(place.position as usize);
     let mut found = found.filter(|row| !row.output.is_empty());
     if let Some(OutputRow { json, .. }) = found.as_mut().filter(|_| may_go_on) {

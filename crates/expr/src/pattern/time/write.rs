@@ -13,7 +13,7 @@ const JULIAN_EPOCH: i64 = 2_440_588;
 
 /// The parts of a time, or those of an interval, which may be negative.
 #[derive(Default)]
-pub(super) struct Parts {
+pub(super) struct TimeFields {
     year: i64,
     month: i64,
     day: i64,
@@ -26,7 +26,7 @@ pub(super) struct Parts {
     zone: String,
 }
 
-impl Parts {
+impl TimeFields {
     pub(super) fn of_span(months: i64, day: i64, nanos: i128) -> Option<Self> {
         let second = i128::from(NANOS_PER_SECOND);
         let (seconds, nanos) = (i64::try_from(nanos / second).ok()?, (nanos % second) as i64);

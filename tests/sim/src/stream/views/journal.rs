@@ -59,13 +59,13 @@ impl Journal {
     /// The checkpoints on which the end of the stream builds. They retire less than `limit_ms`.
     pub(super) fn checkpoints(&self, limit_ms: i64) -> Checkpoints {
         let (mut written, mut states) = (BTreeMap::new(), BTreeMap::<Edge, Vec<u8>>::new());
-        for (&(edge, number), OutputEntry { batch, part }) in &self.outputs {
-            let round = match part {
+        for (&(edge, number), OutputEntry { batch, trailer }) in &self.outputs {
+            let round = match trailer {
                 None => batch.retired.is_some().then(|| batch.clone()),
-                Some(part) => {
+                Some(trailer) => {
                     let state = states.entry(edge).or_default();
-                    state.extend_from_slice(&part.state);
-                    (part.more == 0)
+                    state.extend_from_slice(&trailer.state);
+                    (trailer.more == 0)
                         .then(|| OutputBatch::decode(&std::mem::take(state)).ok())
                         .flatten()
                 }
@@ -111,7 +111,7 @@ impl Journal {
                 {
                     continue;
                 }
-                let rows = OutputEntry { batch: entry.batch.clone(), part: None }.into_rows();
+                let rows = OutputEntry { batch: entry.batch.clone(), trailer: None }.into_rows();
                 let rows = (0..)
                     .zip(rows.expect("nodes write rows that can be read"))
                     .filter(|(_, row)| row.output == output);

@@ -245,9 +245,9 @@ mod tests {
         let mut chunk = Chunk::default();
         for number in 0..NUMBERS {
             let key = EntryKey { job: JobId(1), edge: Edge::table(0), number };
-            let (slots, parts) = (SlotSet::ALL, Vec::new());
+            let (slots, deltas) = (SlotSet::ALL, Vec::new());
             let head =
-                EntryHead { key, source: Source::default(), slots, parts, vacant: SlotSet::EMPTY };
+                EntryHead { key, source: Source::default(), slots, deltas, vacant: SlotSet::EMPTY };
             chunk.insert(&head, Location::Pending(number));
         }
         let bytes = chunk.bytes();

@@ -1,13 +1,13 @@
 //! Rounds of any size, as entries of limited size.
 //!
-//! A small round is one entry: an [`OutputBatch`]. A large one has several *parts* with consecutive numbers. Each part
-//! is an output batch with the round's cut and some of its rows, followed by a [`Part`]. What coordinators keep of the
-//! round, the batch without its rows, is spread over these tails.
+//! A small round is one entry: an [`OutputBatch`]. A large one has several entries with consecutive numbers. Each entry
+//! is an output batch with the round's cut and some of its rows, followed by a [`Trailer`]. What coordinators keep of the
+//! round, the batch without its rows, is spread over these trailers.
 //!
-//! The coordinator writes a part when the one before it is durable. So the last part commits the round: nobody reads
-//! a round before its last part is there. The parts of a round that its coordinator never finished stay unread.
+//! The coordinator writes an entry when the one before it is durable. So the last entry commits the round: nobody reads
+//! a round before its last entry is there. The entries of a round that its coordinator never finished stay unread.
 //!
-//! A part has up to 2 MiB.
+//! An entry has up to 2 MiB.
 
 use bytes::Bytes;
 use cortado_protocol::frame::{self, FrameError};
@@ -20,13 +20,13 @@ use crate::outputs::{Attachment, OutputBatch, OutputRow};
 /// About the bytes that a row takes beside its texts, in an entry or in an answer.
 pub const ROW_OVERHEAD: usize = 24;
 
-/// Stands between a batch and its attachment. It is a whole [`Part`], behind which a part has nothing.
+/// Stands between a batch and its attachment. It is a whole [`Trailer`], behind which an entry has nothing.
 const ATTACHED: &[u8] = &[0, 0];
 
 /// The place of an entry in a round of several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
-    /// Number of parts that follow.
+pub struct Trailer {
+    /// Number of entries that follow.
     pub more: u64,
     /// A piece of the encoded round without its rows.
     pub state: Bytes,
@@ -35,10 +35,10 @@ pub struct Part {
 /// An entry on an edge of outputs.
 #[derive(Debug)]
 pub struct OutputEntry {
-    /// The whole round, or the rows of a part.
+    /// The whole round, or the rows of one of its entries.
     pub batch: OutputBatch,
-    /// The rest of a part.
-    pub part: Option<Part>,
+    /// Only the entries of a large round have one.
+    pub trailer: Option<Trailer>,
 }
 
 impl OutputEntry {
@@ -58,16 +58,16 @@ impl OutputEntry {
                 (batch.late_times, directory) = frame::with_optional_tail(rest)?;
                 batch = batch.with_directory(directory)?;
             }
-            return Ok(Self { batch, part: None });
+            return Ok(Self { batch, trailer: None });
         }
-        let part = (!rest.is_empty()).then(|| frame::from_postcard(rest)).transpose()?;
-        Ok(Self { batch, part })
+        let trailer = (!rest.is_empty()).then(|| frame::from_postcard(rest)).transpose()?;
+        Ok(Self { batch, trailer })
     }
 
     /// The bytes that [`OutputEntry::decode`] reads.
     pub(crate) fn encode(self) -> Bytes {
-        match self.part {
-            Some(part) => frame::to_postcard(&(self.batch, part)),
+        match self.trailer {
+            Some(trailer) => frame::to_postcard(&(self.batch, trailer)),
             None => EncodedRound::new(self.batch, usize::MAX).entries.swap_remove(0),
         }
     }
@@ -94,7 +94,7 @@ impl OutputEntry {
     /// Number of entries of its round that follow it.
     #[must_use]
     pub fn more(&self) -> u64 {
-        self.part.as_ref().map_or(0, |part| part.more)
+        self.trailer.as_ref().map_or(0, |trailer| trailer.more)
     }
 }
 
@@ -138,9 +138,9 @@ impl EncodedRound {
             batch.rows = Vec::new();
             return Self { batch, entries };
         }
-        let mut parts = Parts::new(&batch, limit);
-        rows.into_iter().for_each(|row| parts.add(row));
-        let entries = parts.finish(state);
+        let mut splitter = Splitter::new(&batch, limit);
+        rows.into_iter().for_each(|row| splitter.add(row));
+        let entries = splitter.finish(state);
         Self { batch, entries }
     }
 }
@@ -149,20 +149,20 @@ fn bytes_of(row: &OutputRow) -> usize {
     row.output.len() + row.json.len() + ROW_OVERHEAD
 }
 
-/// The parts of a round while they are filled.
-struct Parts {
+/// The entries of a round while they are filled.
+struct Splitter {
     limit: usize,
-    /// The part that is being filled, and the bytes of its rows.
+    /// The entry that is being filled, and the bytes of its rows.
     open: OutputBatch,
     bytes: usize,
-    /// The encoded batches of the parts so far, with the bytes of their rows.
+    /// The encoded batches of the entries so far, with the bytes of their rows.
     full: Vec<(Vec<u8>, usize)>,
 }
 
-impl Parts {
+impl Splitter {
     fn new(round: &OutputBatch, limit: usize) -> Self {
         let open = OutputBatch::new(round.cut.clone(), round.until_ms);
-        // Members refuse a part by the round's oldest window, as they would refuse the round.
+        // Members refuse an entry by the round's oldest window, as they would refuse the round.
         let open = OutputBatch { oldest_ms: round.oldest_ms, ..open };
         Self { limit: limit.max(size_of::<char>()), open, bytes: 0, full: Vec::new() }
     }
@@ -192,7 +192,7 @@ impl Parts {
         self.open.rows.clear();
     }
 
-    /// Spreads the state over the room that the parts have left, and over further parts.
+    /// Spreads the state over the room that the entries have left, and over further entries.
     fn finish(mut self, mut state: Bytes) -> Vec<Bytes> {
         self.close();
         let mut pieces = Vec::with_capacity(self.full.len());
@@ -205,7 +205,7 @@ impl Parts {
         }
         let more = (0..pieces.len() as u64).rev();
         let entry = |((mut entry, _), (more, state)): ((Vec<u8>, usize), _)| {
-            let tail = frame::to_postcard(&Part { more, state });
+            let tail = frame::to_postcard(&Trailer { more, state });
             entry.reserve_exact(tail.len());
             entry.extend_from_slice(&tail);
             entry.shrink_to_fit();
@@ -246,7 +246,7 @@ mod tests {
                 prop_assert_eq!(OutputBatch::peek_oldest(bytes), Some(5));
                 let entry = OutputEntry::decode(bytes).unwrap();
                 prop_assert_eq!(number + entry.more() + 1, entries.len() as u64);
-                pieces.extend(entry.part.map(|part| part.state));
+                pieces.extend(entry.trailer.map(|trailer| trailer.state));
                 let rows = (0..).zip(entry.batch.rows);
                 cursor.advance(edge, number + 1, 0);
                 pages.add(rows.map(|(row, stored)| Row { edge, batch: number, row, json: stored.json }).collect(), &cursor);
