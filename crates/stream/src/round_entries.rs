@@ -1,8 +1,8 @@
 //! Rounds of any size, as entries of limited size.
 //!
 //! A small round is one entry: an [`OutputBatch`]. A large one has several entries with consecutive numbers. Each entry
-//! is an output batch with the round's cut and some of its rows, followed by a [`Trailer`]. What coordinators keep of the
-//! round, the batch without its rows, is spread over these trailers.
+//! is an output batch with the round's cut and some of its rows, followed by a [`Trailer`]. What coordinators keep of
+//! the round, the batch without its rows, is spread over these trailers.
 //!
 //! The coordinator writes an entry when the one before it is durable. So the last entry commits the round: nobody reads
 //! a round before its last entry is there. The entries of a round that its coordinator never finished stay unread.

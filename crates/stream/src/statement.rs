@@ -7,8 +7,9 @@
 //! events, so the place of an event tells its kind. Blank lines fill the gaps. The last batch of a commit ends with a
 //! [`Record`] for each of its transactions. The first one is sent last: nothing behind a gap is read, so all of a commit is there or nothing.
 //!
-//! Release 0.2.0 has stored a statement as a generation of a [reserved publisher](cortado_protocol::Edge::SQL_PUBLISHERS),
-//! and the first one has the corrections. Batch 0 has only the record. Without it, a seal takes the statement back.
+//! Release 0.2.0 has stored a statement as a generation of a [reserved
+//! publisher](cortado_protocol::Edge::SQL_PUBLISHERS), and the first one has the corrections. Batch 0 has only the
+//! record. Without it, a seal takes the statement back.
 //!
 //! The promises of a retirement name the outboxes that opened before them. A later one waits at the read
 //! barrier until those promises have their checkpoint, and so learns what is retired.

@@ -1,4 +1,5 @@
-//! The partial results of slots in windows, and their totals. A round may have millions of keys, so both borrow their texts.
+//! The partial results of slots in windows, and their totals. A round may have millions of keys, so both borrow their
+//! texts.
 
 use std::hash::Hash;
 
@@ -10,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::text_list::TextList;
 
-/// The partial result of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or borrows
-/// the ids.
+/// The partial result of a slot in one window. Each list is in the order of its keys, and has a key once. `T` owns or
+/// borrows the ids.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct WindowPartial<'p, T> {
     /// Events that count, by the texts they are grouped by.

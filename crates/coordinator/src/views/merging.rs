@@ -39,7 +39,8 @@ impl Maintenance<'_> {
         !self.live.is_ending && self.merge(out, is_awaited)
     }
 
-    /// Begins background tasks for some merges, the smallest first. Returns whether it begins a step, to reserve entries for one.
+    /// Begins background tasks for some merges, the smallest first. Returns whether it begins a step, to reserve
+    /// entries for one.
     pub(super) fn merge(
         &mut self,
         out: &mut Outbox,

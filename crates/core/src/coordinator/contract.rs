@@ -155,7 +155,8 @@ pub enum Event<'e> {
     RowAgain { origin: Origin, job: JobId, output: TaskOutput },
     /// An attempt to deliver a row has ended.
     Delivered { job: JobId, ticket: u64, result: Result<(), NotTaken> },
-    /// The answer to a [read of blocks](crate::coordinator::InternalRequest::Read) with this ticket: its pieces, or why there are none.
+    /// The answer to a [read of blocks](crate::coordinator::InternalRequest::Read) with this ticket: its pieces, or why
+    /// there are none.
     BlocksRead(u64, Result<Bytes, ClientError>),
     /// What has become of the [batch](crate::coordinator::InternalRequest::Send) with this ticket.
     BatchSent(u64, BatchOutcome),

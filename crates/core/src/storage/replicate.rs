@@ -4,7 +4,8 @@
 //! their answers. When an owner dies, the next node of the list takes its place. Copies are counted
 //! by (node, log): a node that lost its disk has lost what it acknowledged.
 //!
-//! Invariants: each outstanding entry is kept under its own name, and has an asker. At most one of these is a coordinator.
+//! Invariants: each outstanding entry is kept under its own name, and has an asker. At most one of these is a
+//! coordinator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

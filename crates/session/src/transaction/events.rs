@@ -100,7 +100,8 @@ impl Transaction {
                 )));
             }
             if let Some(next) = outbox.next() {
-                // A statement of release 0.2.0 can commit until the outbox opens, and the catalog sees no conflict with it.
+                // A statement of release 0.2.0 can commit until the outbox opens, and the catalog sees no conflict with
+                // it.
                 if self.pins.contains_key(&stream.job()) {
                     return Err(Error::stale());
                 }

@@ -1,7 +1,7 @@
 //! Orders inner joins. A semi join by equalities moves to the table that it filters.
 //!
-//! Where no [search](super::search_joins) finds the order, the two connected subplans with the smallest result are joined first
-//! (Fegaras, "A New Heuristic for Optimizing Large Queries", 1998).
+//! Where no [search](super::search_joins) finds the order, the two connected subplans with the smallest result are
+//! joined first (Fegaras, "A New Heuristic for Optimizing Large Queries", 1998).
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{Join, JoinKind, Relation, Scalars};
@@ -121,7 +121,8 @@ fn share_distinct(subplans: &mut [Subplan], conditions: &[NodeId], scalars: &Sca
     }
 }
 
-/// The places of the next two subplans to join, the lesser first. Subplans with a key between them come before all others.
+/// The places of the next two subplans to join, the lesser first. Subplans with a key between them come before all
+/// others.
 fn best_pair(
     subplans: &[Subplan],
     conditions: &[Condition],
