@@ -45,7 +45,6 @@ mod baseline_readers;
 mod committed;
 mod compaction;
 mod comparison;
-mod couriers;
 mod crashes;
 mod deliveries;
 mod delivering;
@@ -62,16 +61,18 @@ mod gate;
 mod gathering;
 mod hosts;
 mod late;
-mod moments;
 mod new_views;
 mod outbox;
 mod pace;
 mod pages;
+mod pinned_cuts;
 mod pins;
+mod poll;
 mod promises;
 mod reading;
 mod refusals;
 mod relay;
+mod relay_workers;
 mod requests;
 mod retiring;
 mod round_pacer;
@@ -113,7 +114,7 @@ pub struct Streams {
     /// Clients that wait for the hosts of shards.
     pages: pages::Pages,
     /// The committed batches that this node sends, for any coordinator.
-    couriers: couriers::Couriers,
+    relay_workers: relay_workers::RelayWorkers,
     /// When their memory is counted next.
     count_at: Duration,
 }
@@ -140,7 +141,7 @@ impl Streams {
         let suspension = log.blame().and_then(Blame::suspension);
         stream.gate.update(facts, log.stream(), &stream.plan, &stream.state, suspension);
         let is_suspended = stream.is_suspended();
-        stream.moments.expire(now);
+        stream.pinned_cuts.expire(now);
         stream.serve_outbox(facts, out, job);
         stream.answer_queries(facts, out, job, &mut self.pins, &mut self.reads);
         if let Some(manifest) = stream.state.manifest() {
@@ -233,7 +234,7 @@ impl Streams {
             stream.queries.count_again();
             stream.ending.count_again();
             stream.sealing = None;
-            stream.retiring.take_if(|retiring| !retiring.asked.is_enough(facts));
+            stream.retiring.take_if(|retiring| !retiring.poll.is_enough(facts));
         }
     }
 
@@ -248,19 +249,19 @@ impl Streams {
         self.ended.values_mut().for_each(|ended| ended.comparison.after_restart(peer));
     }
 
-    /// A worker sends a part of a slot's output, or has closed the gaps of the meta slot.
+    /// A worker sends a chunk of a slot's output, or has closed the gaps of the meta slot.
     pub(crate) fn on_output(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (job, attempt, slot): (JobId, u64, Slot),
-        part: (u32, u32),
+        chunk: (u32, u32),
         bytes: &Bytes,
     ) -> Next {
-        if self.pages.on_output(out, (attempt, slot), part, bytes) {
+        if self.pages.on_output(out, (attempt, slot), chunk, bytes) {
             return Next::Nothing;
         }
-        self.reads.on_output(facts, out, (job, attempt, slot), part, bytes);
+        self.reads.on_output(facts, out, (job, attempt, slot), chunk, bytes);
         let has_searched = !self.reads.searched.is_empty();
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
@@ -276,7 +277,7 @@ impl Streams {
                 else {
                     return Next::Nothing;
                 };
-                round.take(attempt, slot, part, bytes.clone());
+                round.take(attempt, slot, chunk, bytes.clone());
                 if round.asked.contains_key(&attempt) {
                     return Next::Nothing;
                 }
@@ -381,7 +382,7 @@ impl Streams {
                 }
             }
             TaskOutput::Stream(StreamOutput::Unfinished(rounds)) => {
-                stream.state.await_parts(&rounds)
+                stream.state.await_entries(&rounds)
             }
             TaskOutput::Stream(StreamOutput::Absorbed(round, absorbed)) => {
                 stream.on_absorbed(facts, job, round, *absorbed)
@@ -389,8 +390,8 @@ impl Streams {
             TaskOutput::Stream(StreamOutput::Compiled) => {}
             TaskOutput::Stream(StreamOutput::Parts(new)) => stream.store_parts(job, *new),
             TaskOutput::Stream(StreamOutput::Output(round)) => stream.write(job, *round),
-            TaskOutput::Stream(StreamOutput::Touched(touches, making)) => {
-                stream.leave_out(facts, out, job, (&touches, making));
+            TaskOutput::Stream(StreamOutput::Touched(touches, input)) => {
+                stream.leave_out(facts, out, job, (&touches, input));
             }
             TaskOutput::Mismatch(message) => {
                 tracing::error!(%job, %message, "a round is not that of its batches");

@@ -1,4 +1,4 @@
-//! A round: lets the slots fold closed windows, makes the rows, and writes them part by part.
+//! A round: lets the slots fold closed windows, makes the rows, and writes them entry by entry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_core::PlantedBug;
 use cortado_core::coordinator::{
-    Facts, JobLog, Making, Outbox, PublishedBatch, StreamLog, StreamTask,
+    Facts, JobLog, Outbox, PublishedBatch, RoundInput, StreamLog, StreamTask,
 };
 use cortado_protocol::entry::Entry;
 use cortado_protocol::peer::PeerMessage;
@@ -86,11 +86,11 @@ impl Stream {
             return;
         }
         if let Step::Fold { slots, then } = std::mem::replace(&mut self.step, Step::Idle) {
-            let parts = slots.done.into_iter().collect();
+            let outputs = slots.done.into_iter().collect();
             match then {
-                Folded::Round(round) => self.publish(facts, out, job, *round, parts),
-                Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, parts),
-                Folded::Late(late) => self.tell_late(facts, out, job, late, parts),
+                Folded::Round(round) => self.publish(facts, out, job, *round, outputs),
+                Folded::Views(phase) => self.go_on_folding(facts, out, job, phase, outputs),
+                Folded::Late(late) => self.tell_late(facts, out, job, late, outputs),
             }
         }
     }
@@ -101,7 +101,7 @@ impl Stream {
         out: &mut Outbox,
         job: JobId,
         round: Round,
-        parts: Vec<(Slot, Bytes)>,
+        outputs: Vec<(Slot, Bytes)>,
     ) {
         let fresh = facts.located(job, round.fresh.iter(), SlotSet::META);
         let batches = round.fresh.iter().map(|(_, coverage)| coverage.count()).sum::<u64>();
@@ -109,10 +109,10 @@ impl Stream {
             return self.start_over(facts.now, job, "batches with dead letters are missing here");
         }
         let Round { cut, wanted, known, .. } = round;
-        let (plan, part_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_part);
+        let (plan, entry_bytes) = (Arc::clone(&self.plan), facts.config.memory.round_entry);
         let sets = facts.jobs.get(job).map(|log| log.stream().schemas.clone()).unwrap_or_default();
-        let making = Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes };
-        self.make(facts, out, job, Box::new(making));
+        let input = RoundInput { plan, cut, wanted, outputs, fresh, sets, known, entry_bytes };
+        self.make(facts, out, job, Box::new(input));
     }
 
     /// Some windows of the round affect others that were published without the new events. They wait
@@ -122,9 +122,9 @@ impl Stream {
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
-        (touches, mut making): (&[Touch], Box<Making>),
+        (touches, mut input): (&[Touch], Box<RoundInput>),
     ) {
-        let mut keys: Vec<_> = making.wanted.windows.iter().map(|window| window.key).collect();
+        let mut keys: Vec<_> = input.wanted.windows.iter().map(|window| window.key).collect();
         let ignores = facts.config.planted == Some(PlantedBug::IgnoreTouches);
         let waiting = if ignores {
             BTreeSet::new()
@@ -132,17 +132,17 @@ impl Stream {
             self.state.windows.touch(&mut self.state.index, &keys, touches)
         };
         keys.retain(|key| !waiting.contains(key));
-        if keys.is_empty() && making.fresh.is_empty() {
+        if keys.is_empty() && input.fresh.is_empty() {
             self.resume_at = facts.now + ROUND_EVERY;
             return;
         }
-        making.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
-        self.make(facts, out, job, making);
+        input.known = Known { left_out: Some(waiting), ..self.state.known(&self.plan, &keys) };
+        self.make(facts, out, job, input);
     }
 
-    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut making: Box<Making>) {
-        making.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
-        self.run_step(out, job, StreamTask::Publish(making));
+    fn make(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, mut input: Box<RoundInput>) {
+        input.known.jumps.clone_from(&facts.jobs[job].stream().heritage.jumps);
+        self.run_step(out, job, StreamTask::Publish(input));
     }
 
     /// Starts the round over, after a pause.
@@ -160,7 +160,7 @@ impl Stream {
 
     /// Encodes and writes a batch that no task has made.
     pub(super) fn write_batch(&mut self, facts: &Facts, job: JobId, batch: OutputBatch) {
-        self.write(job, EncodedRound::new(batch, facts.config.memory.round_part));
+        self.write(job, EncodedRound::new(batch, facts.config.memory.round_entry));
     }
 
     /// Writes a round as the next entries of this node's edge.
@@ -171,7 +171,7 @@ impl Stream {
         self.step = Step::Write { entry, first, rest, batch: Box::new(batch), sent: false };
     }
 
-    /// The entry that was being written is on W disks: goes on with the next part, or takes the round in.
+    /// The entry that was being written is on W disks: goes on with the next entry, or takes the round in.
     pub(super) fn written(&mut self, facts: &Facts, out: &mut Outbox) {
         let Step::Write { entry, first, mut rest, batch, .. } =
             std::mem::replace(&mut self.step, Step::Idle)
@@ -180,8 +180,8 @@ impl Stream {
         };
         let (key, now) = (entry.head.key, facts.now);
         self.trouble = None;
-        if let Some(part) = rest.next() {
-            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, part);
+        if let Some(next) = rest.next() {
+            let entry = Entry::meta(EntryKey { number: key.number + 1, ..key }, next);
             self.step = Step::Write { entry, first, rest, batch, sent: false };
             return;
         }

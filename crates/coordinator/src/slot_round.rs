@@ -6,11 +6,15 @@
 //!
 //! Work that stores something under a name is *exclusive*: no second node may do it. If its worker fails, the round is *broken*,
 //! and the work begins again under another name.
+//!
+//! Invariants: workers have only `open` slots, no slot is both `open` and `done`, and `bytes` is the sum over `chunks`
+//! and `done`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use cortado_core::Checked;
 use cortado_core::coordinator::slow::{self, ASK_AGAIN_AFTER};
 use cortado_core::coordinator::{Destination, Facts, Outbox, ShardRequest};
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage, Work};
@@ -25,7 +29,7 @@ const VIEWS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A request to one worker.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct WorkRequest {
     pub(crate) node: NodeId,
     /// Slots that the worker has not answered yet.
     pub(crate) slots: SlotSet,
@@ -49,12 +53,12 @@ pub(crate) struct SlotRound {
     /// The tail of each request.
     wanted: Bytes,
     pub(crate) open: SlotSet,
-    pub(crate) asked: BTreeMap<u64, Asked>,
+    pub(crate) asked: BTreeMap<u64, WorkRequest>,
     pub(crate) turns: Turns,
-    /// Parts of outputs, by attempt and slot.
-    parts: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
+    /// Chunks of outputs, by attempt and slot.
+    chunks: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
     pub(crate) done: BTreeMap<Slot, Bytes>,
-    /// Bytes of the parts and of the complete outputs.
+    /// Bytes of the chunks and of the complete outputs.
     pub(crate) bytes: usize,
     pub(crate) total: u32,
     began: Option<Duration>,
@@ -73,7 +77,7 @@ impl SlotRound {
         Self { wanted, ..Self::new(Work::Windows, slots) }
     }
 
-    /// A fold for the views of a stream. Without a destination, its data is a part of the outputs.
+    /// A fold for the views of a stream. Without a destination, its data is in the outputs.
     pub(crate) fn views(slots: SlotSet, request: &FoldRequest, to: Option<Destination>) -> Self {
         match to {
             Some(to) => Self {
@@ -112,7 +116,7 @@ impl SlotRound {
     ) -> Self {
         let open = workers.iter().fold(SlotSet::EMPTY, |all, (_, slots)| all.or(*slots));
         let due = |(node, slots)| {
-            (out.fresh_id(), Asked { node, slots, at: Duration::ZERO, backed_up: false })
+            (out.fresh_id(), WorkRequest { node, slots, at: Duration::ZERO, backed_up: false })
         };
         Self {
             wanted,
@@ -157,26 +161,32 @@ impl SlotRound {
     }
 
     fn new(work: Work, open: SlotSet) -> Self {
-        let (asked, parts, done) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (turns, total) = (Turns::default(), open.len() as u32);
-        let (began, slow_at) = (None, None);
-        let (bytes, wanted) = (0, Bytes::new());
+        let (wanted, asked, turns, chunks, done, hosts) = Default::default();
+        let (bytes, began, slow_at, exclusive, is_broken) = Default::default();
         Self {
             work,
             wanted,
             open,
             asked,
             turns,
-            parts,
+            chunks,
             done,
             bytes,
-            total,
+            total: open.len() as u32,
             began,
             slow_at,
-            hosts: BTreeMap::new(),
-            exclusive: None,
-            is_broken: false,
+            hosts,
+            exclusive,
+            is_broken,
         }
+    }
+
+    pub(crate) fn check_invariants(&self) -> Checked {
+        let is_open = |asked: &WorkRequest| self.open.contains_all(asked.slots);
+        self.asked.values().all(is_open).ok_or("a worker has a slot that is not open")?;
+        self.done.keys().all(|slot| !self.open.contains(*slot)).ok_or("an open slot is done")?;
+        let all = self.chunks.values().flatten().flatten().chain(self.done.values());
+        (all.map(Bytes::len).sum::<usize>() == self.bytes).ok_or("outputs are miscounted")
     }
 
     /// Open slots that no worker has.
@@ -209,31 +219,33 @@ impl SlotRound {
         .collect()
     }
 
-    pub(crate) fn take(&mut self, attempt: u64, slot: Slot, part: (u32, u32), bytes: Bytes) {
-        let (part, parts) = (part.0 as usize, part.1 as usize);
+    pub(crate) fn take(&mut self, attempt: u64, slot: Slot, chunk: (u32, u32), bytes: Bytes) {
+        let (chunk, chunks) = (chunk.0 as usize, chunk.1 as usize);
         let asked = self.asked.get(&attempt);
-        if asked.is_none_or(|asked| !asked.slots.contains(slot)) || part >= parts || parts > 1 << 16
+        if asked.is_none_or(|asked| !asked.slots.contains(slot))
+            || chunk >= chunks
+            || chunks > 1 << 16
         {
             return;
         }
-        let received = self.parts.entry((attempt, slot)).or_default();
-        received.resize(parts, None);
+        let received = self.chunks.entry((attempt, slot)).or_default();
+        received.resize(chunks, None);
         self.bytes += bytes.len();
-        let before = received[part].replace(bytes);
+        let before = received[chunk].replace(bytes);
         self.bytes -= before.map_or(0, |before| before.len());
         if received.iter().any(Option::is_none) {
             return;
         }
-        let mut received = self.parts.remove(&(attempt, slot)).unwrap_or_default();
+        let mut received = self.chunks.remove(&(attempt, slot)).unwrap_or_default();
         let whole = if let [Some(only)] = &mut received[..] {
             std::mem::take(only)
         } else {
             let mut whole = BytesMut::new();
-            received.iter().flatten().for_each(|part| whole.extend_from_slice(part));
+            received.iter().flatten().for_each(|chunk| whole.extend_from_slice(chunk));
             whole.freeze()
         };
-        // The parts of other workers' outputs are not needed any more.
-        self.drop_parts(|(_, other)| other == slot);
+        // The chunks of other workers' outputs are not needed any more.
+        self.drop_chunks(|(_, other)| other == slot);
         for asked in self.asked.values_mut() {
             asked.slots = asked.slots.minus(SlotSet::one(slot));
         }
@@ -247,9 +259,9 @@ impl SlotRound {
     /// be the only one that can complete them.
     pub(crate) fn pass_on(&mut self, attempt: u64, missing: &[EdgeCoverage]) -> Option<SlotSet> {
         let asked = self.asked.get(&attempt)?.slots;
-        let lacked = missing.iter().fold(SlotSet::EMPTY, |all, part| all.or(part.slots)).and(asked);
+        let lacked = missing.iter().fold(SlotSet::EMPTY, |all, gap| all.or(gap.slots)).and(asked);
         // A worker without the specification can do nothing.
-        let nothing_works = missing.iter().any(|part| part.edge == Edge::JOB);
+        let nothing_works = missing.iter().any(|gap| gap.edge == Edge::JOB);
         let slots = if nothing_works || lacked.is_empty() { asked } else { lacked };
         self.turns.pass_on(slots);
         self.give_up(attempt);
@@ -266,12 +278,12 @@ impl SlotRound {
         self.open = self.open.minus(slots);
         self.asked.values_mut().for_each(|asked| asked.slots = asked.slots.minus(slots));
         self.asked.retain(|_, asked| !asked.slots.is_empty());
-        self.drop_parts(|(_, slot)| slots.contains(slot));
+        self.drop_chunks(|(_, slot)| slots.contains(slot));
     }
 
     /// Gives up an attempt; its slots are asked for again.
     pub(crate) fn give_up(&mut self, attempt: u64) -> bool {
-        self.drop_parts(|(share, _)| share == attempt);
+        self.drop_chunks(|(share, _)| share == attempt);
         let was_asked = self.asked.remove(&attempt).is_some();
         self.is_broken |= was_asked && self.exclusive.is_some();
         was_asked
@@ -286,10 +298,13 @@ impl SlotRound {
         }
     }
 
-    fn drop_parts(&mut self, which: impl Fn((u64, Slot)) -> bool) {
-        let dropped = self.parts.extract_if(.., |share, _| which(*share));
-        self.bytes -=
-            dropped.flat_map(|(_, parts)| parts).flatten().map(|part| part.len()).sum::<usize>();
+    fn drop_chunks(&mut self, which: impl Fn((u64, Slot)) -> bool) {
+        let dropped = self.chunks.extract_if(.., |share, _| which(*share));
+        self.bytes -= dropped
+            .flat_map(|(_, chunks)| chunks)
+            .flatten()
+            .map(|chunk| chunk.len())
+            .sum::<usize>();
     }
 
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
@@ -306,9 +321,10 @@ impl SlotRound {
         for ((backed_up, node), share) in next_requests(facts, job, self) {
             // At time zero, the request is due at once.
             let (attempt, at) = (out.fresh_id(), Duration::ZERO);
-            self.asked.insert(attempt, Asked { node, slots: share, at, backed_up });
+            self.asked.insert(attempt, WorkRequest { node, slots: share, at, backed_up });
         }
-        let is_due = |asked: &Asked| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
+        let is_due =
+            |asked: &WorkRequest| asked.at.is_zero() || facts.now >= asked.at + ASK_AGAIN_AFTER;
         for (&attempt, asked) in self.asked.iter_mut().filter(|(_, asked)| is_due(asked)) {
             asked.at = facts.now;
             let own = asked.slots.iter().next().and_then(|slot| self.hosts.get(&slot));
@@ -379,7 +395,7 @@ mod tests {
 
     fn ask(round: &mut SlotRound, attempt: u64, name: &str, numbers: &[u8], backed_up: bool) {
         let (node, slots) = (node(name), slots(numbers));
-        round.asked.insert(attempt, Asked { node, slots, at: START, backed_up });
+        round.asked.insert(attempt, WorkRequest { node, slots, at: START, backed_up });
     }
 
     #[test]
@@ -405,7 +421,7 @@ mod tests {
         ask(&mut round, 3, "c", &[2, 3], true);
         assert_eq!(round.take_slow(slow_at), [], "no third one");
 
-        // Parts of different workers are not mixed, and parts that arrive after the output are
+        // Chunks of different workers are not mixed, and chunks that arrive after the output are
         // ignored.
         round.take(2, Slot(2), (0, 2), Bytes::from_static(b"b"));
         round.take(3, Slot(2), (1, 2), Bytes::from_static(b"d"));
@@ -414,7 +430,7 @@ mod tests {
         assert_eq!(round.done[&Slot(2)], "cd");
         round.take(2, Slot(2), (1, 2), Bytes::from_static(b"b"));
         assert_eq!(round.done[&Slot(2)], "cd");
-        assert!(round.parts.is_empty());
+        assert!(round.chunks.is_empty());
         // The slow worker may still be the first to answer the other slots.
         round.take(2, Slot(3), (0, 1), Bytes::from_static(b"b"));
         assert!(round.open.is_empty() && round.asked.is_empty());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::Checked;
 use cortado_core::coordinator::{Facts, Outbox, Purpose, StreamTask};
 use cortado_core::task::Task;
 use cortado_protocol::entry::Entry;
@@ -29,8 +30,8 @@ use super::round_pacer::RoundPacer;
 use super::state::State;
 use super::state::rounds::Round;
 use super::vacuum::Vacuums;
-use crate::hosts::HostBook;
-use crate::moments::Moments;
+use crate::hosts::ShardHosts;
+use crate::pinned_cuts::PinnedCuts;
 use crate::relay::Relay;
 use crate::slot_round::SlotRound;
 
@@ -75,10 +76,10 @@ pub(super) struct Stream {
     pub(super) own_checkpoint_ms: Option<i64>,
     /// The requests for snapshots.
     pub(super) queries: Queries,
-    pub(super) moments: Moments,
+    pub(super) pinned_cuts: PinnedCuts,
     pub(super) relay: Relay,
     pub(super) pace: Pace,
-    pub(super) hosts: HostBook,
+    pub(super) hosts: ShardHosts,
     /// The entries that are missing here.
     pub(super) gathering: Gathering,
     /// When rounds may begin, and how long windows wait for them.
@@ -168,7 +169,7 @@ pub(super) enum Step {
         entry: Entry,
         sent: bool,
     },
-    /// A part is replicated, and then the `rest`.
+    /// An entry is replicated, and then the `rest`.
     Store {
         entry: Entry,
         rest: Vec<Entry>,
@@ -238,10 +239,10 @@ impl Stream {
             retiring: None,
             own_checkpoint_ms: None,
             queries: Queries::default(),
-            moments: Moments::default(),
+            pinned_cuts: PinnedCuts::default(),
             relay: Relay::default(),
             pace: Pace::default(),
-            hosts: HostBook::default(),
+            hosts: ShardHosts::default(),
             set: None,
 
             deliveries: Deliveries::default(),
@@ -265,13 +266,24 @@ impl Stream {
         *self = Self { queries: std::mem::take(&mut self.queries), set: self.set, ..new };
     }
 
+    pub(super) fn check_invariants(&self) -> Checked {
+        if let Step::Fold { slots, .. } = &self.step {
+            slots.check_invariants()?;
+        }
+        let mut tasks = self.state.views.live.iter().flat_map(|live| &live.background);
+        tasks.try_for_each(|task| task.round.check_invariants())?;
+        self.queries.check_invariants()?;
+        self.relay.check_invariants()?;
+        self.state.check_invariants(&self.plan)
+    }
+
     /// The work that other nodes do for it: that of the current step, and that which runs beside the steps.
     pub(super) fn slot_rounds(&mut self) -> impl Iterator<Item = &mut SlotRound> {
         let of_step =
             if let Step::Fold { slots, .. } = &mut self.step { Some(&mut **slots) } else { None };
         let of_views = self.state.views.live.iter_mut().flat_map(|live| {
             let of_fold = live.next_fold.iter_mut().map(|next| &mut next.round);
-            of_fold.chain(live.errands.iter_mut().map(|errand| &mut errand.round))
+            of_fold.chain(live.background.iter_mut().map(|task| &mut task.round))
         });
         let packing = self
             .state

@@ -22,7 +22,7 @@ use crate::clients::mapper::Mapper;
 use crate::clients::pacing::Pacing;
 use crate::cluster::disk_status::DiskStatuses;
 use crate::cluster::link::Links;
-use crate::cluster::metadata_quorum::Keeping;
+use crate::cluster::metadata_quorum::MetadataQuorum;
 use crate::cluster::refill::Refill;
 use crate::cluster::remapping::Remapping;
 use crate::cluster::state_transfer::StateTransfers;
@@ -65,6 +65,7 @@ mod forgetting;
 #[cfg(test)]
 mod golden_tests;
 mod inspect;
+mod internal_requests;
 mod jobs;
 mod kept;
 mod members;
@@ -74,7 +75,6 @@ mod planning;
 mod queries;
 mod recovering;
 mod refilling;
-mod relaying;
 mod remapping;
 mod restore;
 mod restoring;
@@ -117,7 +117,7 @@ pub struct Core {
     expiry: Expiry,
     kept: KeptResults,
     state_files: StateFiles,
-    keeping: Keeping,
+    metadata_quorum: MetadataQuorum,
     refill: Refill,
     disk_statuses: DiskStatuses,
     state_transfers: StateTransfers,
@@ -132,7 +132,7 @@ pub struct Core {
     /// Messages from this node to itself, or answers in place of a peer.
     local: VecDeque<(NodeId, PeerMessage, Bytes)>,
     /// The requests of the coordinator of streams to this node, and their answers.
-    relayed: VecDeque<Out>,
+    internal: VecDeque<Out>,
     /// The last version of the catalog that this coordinator was told of.
     followed: u64,
     effects: Vec<Effect>,
@@ -172,7 +172,7 @@ impl Core {
             expiry: Expiry::default(),
             kept: KeptResults::default(),
             state_files: StateFiles::default(),
-            keeping: Keeping::default(),
+            metadata_quorum: MetadataQuorum::default(),
             refill: Refill::default(),
             disk_statuses: DiskStatuses::default(),
             state_transfers: StateTransfers::default(),
@@ -182,7 +182,7 @@ impl Core {
             tasks: BTreeMap::new(),
             out: Outbox::new(config.boot),
             local: VecDeque::new(),
-            relayed: VecDeque::new(),
+            internal: VecDeque::new(),
             followed: 0,
             effects: Vec::new(),
             facts: Facts::new(config),
@@ -346,7 +346,7 @@ impl Core {
         self.queue.tick(&self.facts, &mut self.out);
         self.tick_crashes();
         self.tick_expiry();
-        self.keeping.tick(&self.facts, &mut self.out);
+        self.metadata_quorum.tick(&self.facts, &mut self.out);
     }
 }
 

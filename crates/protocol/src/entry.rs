@@ -32,8 +32,8 @@ const TENURE_BITS: u32 = 36;
 /// Set in the edges of parts, in which no higher bit is. Below it stand a generation, a hash and a [`PartOf`].
 const PART: u64 = 1 << 61;
 const PART_BITS: u32 = 35;
-/// The publisher of SQL statements in lane N has the name `(sql statement N)`.
-const LANE_NAME: (&str, &str) = ("(sql statement ", ")");
+/// Publisher N of SQL statements has the name `(sql statement N)`.
+const SQL_NAME: (&str, &str) = ("(sql statement ", ")");
 
 /// What a part of a stream holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,27 +72,28 @@ impl Edge {
     /// nodes.
     #[must_use]
     pub fn publisher(name: &str, generation: u32) -> Self {
-        let lane = name
-            .strip_prefix(LANE_NAME.0)
-            .and_then(|rest| rest.strip_suffix(LANE_NAME.1)?.parse().ok());
-        let hash = lane.filter(|lane| *lane < Self::LANES).unwrap_or_else(|| {
-            (hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1)).max(Self::LANES)
+        let number = name
+            .strip_prefix(SQL_NAME.0)
+            .and_then(|rest| rest.strip_suffix(SQL_NAME.1)?.parse().ok());
+        let hash = number.filter(|number| *number < Self::SQL_PUBLISHERS).unwrap_or_else(|| {
+            (hash_of(name, u64::from(generation)) & ((1 << NAME_BITS) - 1))
+                .max(Self::SQL_PUBLISHERS)
         });
         let generation = u64::from(generation.min(Self::GENERATIONS - 1));
         Self(PUBLISHER | generation << NAME_BITS | hash)
     }
 
-    /// The names of publishers that are reserved for SQL statements. The last one has the outbox. Release 0.2.0 has
-    /// stored each statement as a generation of one of these *lanes*, and all corrections in lane 0.
-    pub const LANES: u64 = 64;
+    /// So many names of publishers are reserved for SQL statements. The last one has the outbox. Release 0.2.0 has
+    /// stored each statement as a generation of one of these publishers, and all corrections in the first.
+    pub const SQL_PUBLISHERS: u64 = 64;
 
-    /// The name of the publisher that sends the statements of a lane.
+    /// The name of the reserved publisher with this number.
     #[must_use]
-    pub fn name_of_lane(lane: u64) -> String {
-        format!("{}{lane}{}", LANE_NAME.0, LANE_NAME.1)
+    pub fn sql_publisher(number: u64) -> String {
+        format!("{}{number}{}", SQL_NAME.0, SQL_NAME.1)
     }
 
-    /// From this generation on, the last lane has the edges of the outbox. So they outrank all other edges.
+    /// From this generation on, the last of them has the edges of the outbox. So these outrank all other edges.
     #[doc(hidden)]
     pub const FIRST_OUTBOX: u32 = Self::GENERATIONS - (1 << 16);
 
@@ -101,14 +102,14 @@ impl Edge {
     #[must_use]
     pub const fn is_outbox(self) -> bool {
         self.is_publisher()
-            && self.0 & ((1 << NAME_BITS) - 1) == Self::LANES - 1
+            && self.0 & ((1 << NAME_BITS) - 1) == Self::SQL_PUBLISHERS - 1
             && matches!(self.generation(), Some(Self::FIRST_OUTBOX..))
     }
 
     /// Whether it is the edge of one SQL statement of release 0.2.0. Its batch 0 was sent last, and commits the others.
     #[doc(hidden)]
     #[must_use]
-    pub const fn is_lane(self) -> bool {
+    pub const fn is_old_statement(self) -> bool {
         self.is_statement() && !self.is_outbox()
     }
 
@@ -122,10 +123,10 @@ impl Edge {
     /// Whether its batches come from SQL statements.
     #[must_use]
     pub const fn is_statement(self) -> bool {
-        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::LANES
+        self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) < Self::SQL_PUBLISHERS
     }
 
-    /// Whether it is the lane of an `UPDATE` or a `DELETE`.
+    /// Whether it is the edge of an `UPDATE` or a `DELETE`.
     #[must_use]
     pub const fn is_correction(self) -> bool {
         self.is_publisher() && self.0 & ((1 << NAME_BITS) - 1) == 0
@@ -276,7 +277,7 @@ pub struct Source {
 
 /// A delta's place in the entry's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
+pub struct DeltaHead {
     /// The slot of the delta.
     pub slot: Slot,
     /// Its length in bytes.
@@ -295,7 +296,7 @@ pub struct EntryHead {
     /// The slots for which the entry has a delta, empty or not.
     pub slots: SlotSet,
     /// The deltas that are not empty, in slot order.
-    pub parts: Vec<Part>,
+    pub deltas: Vec<DeltaHead>,
     /// The slots in which a sparse batch of events has nothing, and which no node stores. Every copy of any slot names
     /// them, so the meta slot proves what is complete. They are encoded behind the head, if there are any.
     #[serde(skip)]
@@ -305,9 +306,9 @@ pub struct EntryHead {
 /// An entry: head and data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Key, source, slots and parts.
+    /// Key, source, slots and the heads of the deltas.
     pub head: EntryHead,
-    /// The deltas of [`EntryHead::parts`], one after the other.
+    /// The deltas of [`EntryHead::deltas`], one after the other.
     pub data: Bytes,
 }
 
@@ -321,14 +322,15 @@ impl Entry {
     pub fn new(key: EntryKey, source: Source, slots: SlotSet, deltas: &[(Slot, Bytes)]) -> Self {
         debug_assert!(deltas.windows(2).all(|pair| pair[0].0 < pair[1].0));
         let mut data = BytesMut::with_capacity(deltas.iter().map(|(_, d)| d.len()).sum());
-        let mut parts = Vec::with_capacity(deltas.len());
+        let mut heads = Vec::with_capacity(deltas.len());
         for (slot, delta) in deltas.iter().filter(|(_, delta)| !delta.is_empty()) {
             debug_assert!(slots.contains(*slot));
             data.put_slice(delta);
-            parts.push(Part { slot: *slot, len: delta.len() as u32, hash: content_hash(delta) });
+            let (slot, len) = (*slot, delta.len() as u32);
+            heads.push(DeltaHead { slot, len, hash: content_hash(delta) });
         }
         let vacant = SlotSet::EMPTY;
-        Self { head: EntryHead { key, source, slots, parts, vacant }, data: data.freeze() }
+        Self { head: EntryHead { key, source, slots, deltas: heads, vacant }, data: data.freeze() }
     }
 
     /// An entry with a delta for the meta slot only.
@@ -392,9 +394,9 @@ impl Entry {
             return None;
         }
         let mut at = 0;
-        for part in &self.head.parts {
-            let end = at + part.len as usize;
-            if part.slot == slot {
+        for delta in &self.head.deltas {
+            let end = at + delta.len as usize;
+            if delta.slot == slot {
                 return Some(self.data.slice(at..end));
             }
             at = end;
@@ -405,10 +407,10 @@ impl Entry {
     /// The deltas that are not empty, in slot order.
     pub fn deltas(&self) -> impl Iterator<Item = (Slot, Bytes)> {
         let mut at = 0;
-        self.head.parts.iter().map(move |part| {
+        self.head.deltas.iter().map(move |delta| {
             let start = at;
-            at += part.len as usize;
-            (part.slot, self.data.slice(start..at))
+            at += delta.len as usize;
+            (delta.slot, self.data.slice(start..at))
         })
     }
 
@@ -455,8 +457,8 @@ impl EntryHead {
     /// The same head, speaking only for those of `slots` it speaks for now.
     #[must_use]
     pub fn restrict(&self, slots: SlotSet) -> Self {
-        let parts = self.parts.iter().filter(|part| slots.contains(part.slot));
-        Self { slots: self.slots.and(slots), parts: parts.copied().collect(), ..*self }
+        let deltas = self.deltas.iter().filter(|delta| slots.contains(delta.slot));
+        Self { slots: self.slots.and(slots), deltas: deltas.copied().collect(), ..*self }
     }
 
     /// Whether it is a *share*: the slots that one worker adds to a part or to an output, whose meta slot the coordinator writes.
@@ -466,18 +468,18 @@ impl EntryHead {
     }
 
     fn data_len(&self) -> u64 {
-        self.parts.iter().map(|part| u64::from(part.len)).sum()
+        self.deltas.iter().map(|delta| u64::from(delta.len)).sum()
     }
 
     /// The content hash of a slot's delta; [`EMPTY_HASH`] if it is empty.
     #[must_use]
     pub fn hash(&self, slot: Slot) -> u64 {
-        self.parts.iter().find(|part| part.slot == slot).map_or(EMPTY_HASH, |part| part.hash)
+        self.deltas.iter().find(|delta| delta.slot == slot).map_or(EMPTY_HASH, |delta| delta.hash)
     }
 
     fn check(&self, data_len: u64) -> Result<(), FrameError> {
-        let ordered = self.parts.windows(2).all(|pair| pair[0].slot < pair[1].slot);
-        let inside = self.parts.iter().all(|part| self.slots.contains(part.slot));
+        let ordered = self.deltas.windows(2).all(|pair| pair[0].slot < pair[1].slot);
+        let inside = self.deltas.iter().all(|delta| self.slots.contains(delta.slot));
         let apart = self.vacant.is_empty()
             || self.key.edge.is_publisher()
                 && self.vacant.and(self.slots.or(SlotSet::META)).is_empty();

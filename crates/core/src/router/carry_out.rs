@@ -6,12 +6,12 @@ use cortado_protocol::peer::{PeerMessage, ShardMessage};
 
 use super::Core;
 use crate::clients::views;
-use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::link::{Overflow, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
 use crate::jobs::purpose::Purpose;
+use crate::outbox::INTERNAL_TICKET;
 use crate::outbox::Out;
-use crate::outbox::RELAY_TICKET;
 
 impl Core {
     /// Empties the outbox, and handles what this node asks of itself, until nothing is left.
@@ -20,8 +20,8 @@ impl Core {
             self.carry_out();
             if let Some((from, message, tail)) = self.local.pop_front() {
                 self.on_message(from, message, tail);
-            } else if let Some(relayed) = self.relayed.pop_front() {
-                self.on_relayed(relayed);
+            } else if let Some(internal) = self.internal.pop_front() {
+                self.on_internal(internal);
             } else if !self.follow_outboxes() {
                 return;
             }
@@ -32,10 +32,10 @@ impl Core {
     pub(super) fn carry_out(&mut self) {
         while let Some(out) = self.out.next() {
             match out {
-                Out::Relay(..)
+                Out::Internal(..)
                 | Out::Effect(
-                    Effect::Reply(RELAY_TICKET.., ..) | Effect::BatchReply(RELAY_TICKET.., _),
-                ) => self.relayed.push_back(out),
+                    Effect::Reply(INTERNAL_TICKET.., ..) | Effect::BatchReply(INTERNAL_TICKET.., _),
+                ) => self.internal.push_back(out),
                 Out::Send(to, message, tail) => self.post(to, message, tail),
                 Out::Run(.., Purpose::Plan(key)) if !self.facts.plans.begin(key) => {}
                 Out::Run(id, task, purpose) => {
@@ -70,8 +70,8 @@ impl Core {
     }
 
     fn push(&mut self, to: NodeId, message: PeerMessage, tail: &Bytes) {
-        let beyond = self.beyond(&message);
-        match self.links.push(to, message, tail, beyond) {
+        let overflow = self.overflow(&message);
+        match self.links.push(to, message, tail, overflow) {
             Pushed::Write(frame) => self.effects.push(Effect::Send(to, frame)),
             Pushed::Waits => {}
             Pushed::Dropped => self.handoff.offer_to(&self.facts, to),
@@ -83,15 +83,15 @@ impl Core {
     }
 
     /// What becomes of a message if its link is full. The outputs of a stream's round may be of any size.
-    fn beyond(&self, message: &PeerMessage) -> Beyond {
+    fn overflow(&self, message: &PeerMessage) -> Overflow {
         match message {
             PeerMessage::Output { job, .. } if self.facts.is_running_stream(*job) => {
-                Beyond::WaitAlways
+                Overflow::WaitAlways
             }
             PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Partials { .. }) => {
-                Beyond::WaitAlways
+                Overflow::WaitAlways
             }
-            _ => Beyond::of(message),
+            _ => Overflow::of(message),
         }
     }
 

@@ -10,7 +10,7 @@ use cortado_protocol::version::Terms;
 
 use super::Core;
 use crate::clients::views;
-use crate::cluster::link::{Beyond, Pushed};
+use crate::cluster::link::{Overflow, Pushed};
 use crate::cluster::metadata_quorum::Waiting;
 use crate::cluster::peers::IdentityChange;
 use crate::cluster::placement::Members;
@@ -53,7 +53,7 @@ impl Core {
         let (now, me) = (self.facts.now, self.facts.config.node);
         let looked = self.facts.reach.look(now, me, &self.facts.told, link);
         for peer in looked.ping {
-            let ping = self.links.push(peer, PeerMessage::Ping, &Bytes::new(), Beyond::Queue);
+            let ping = self.links.push(peer, PeerMessage::Ping, &Bytes::new(), Overflow::Queue);
             if let Pushed::Write(frame) = ping {
                 self.out.effect(Effect::Send(peer, frame));
             }
@@ -119,8 +119,8 @@ impl Core {
         self.facts.look_for_absent();
         self.handoff.after_change(&self.facts);
         self.completion.after_change(&self.facts);
-        let new_keeper = self.queue.after_change(&self.facts);
-        self.coordination.report_after_change(&self.facts, &mut self.out, new_keeper);
+        let new_controller = self.queue.after_change(&self.facts);
+        self.coordination.report_after_change(&self.facts, &mut self.out, new_controller);
     }
 
     /// A peer may know this node before this node knows the peer. Its messages could not be
@@ -156,7 +156,7 @@ impl Core {
     }
 
     /// Sends a peer what all members have to know: its link is new, or the peer was considered down for
-    /// a while and has lost what it was sent then (seed 456).
+    /// a while and has lost what it was sent then.
     fn tell_common_facts(&mut self, peer: NodeId) {
         self.out.send(peer, PeerMessage::Roster(self.facts.roster.news()));
         if self.facts.catalog.is_in_force() {

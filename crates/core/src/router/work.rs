@@ -191,7 +191,7 @@ impl Core {
             Purpose::Map(mapping) => self.on_mapped(mapping, output),
             Purpose::Plan(key) => self.on_planned(key, output),
             Purpose::Work(key) => self.on_work_done(key, output),
-            Purpose::Part(puller) => {
+            Purpose::Piece(puller) => {
                 self.slot_tasks.exchange.on_loaded(&mut self.out, puller, output)
             }
             Purpose::Evict(key) => {

@@ -30,7 +30,7 @@ pub(crate) mod views;
 pub use archived::Archived;
 pub use outputs::{OutputRun, RowsWanted};
 pub use parts::Parts;
-pub use values::{Brief, Making, PublishedBatch, Reasons, StreamOutput, Unfinished};
+pub use values::{Brief, PublishedBatch, Reasons, RoundInput, StreamOutput, Unfinished};
 
 /// Bytes of memory for unpublished dead letters beyond which no more summaries are read.
 pub const LETTERS_BYTES: u64 = 8 << 20;
@@ -51,9 +51,9 @@ pub enum StreamTask {
     /// Make a part of rows.
     Archive(Box<compacting::Archiving>),
     /// Make the rows of a round.
-    Publish(Box<Making>),
+    Publish(Box<RoundInput>),
     /// Make the rows of events that came too late.
-    Late(Box<Telling>),
+    Late(Box<LateInput>),
     /// Work on views.
     Views(Box<views::ViewTask>),
     /// Read the rows of an output for a reader.
@@ -84,7 +84,7 @@ pub enum StreamTask {
 
 /// The input for the rows of events that came too late.
 #[derive(Debug)]
-pub struct Telling {
+pub struct LateInput {
     /// The stream.
     pub plan: Arc<StreamPlan>,
     /// The batches that were read.
@@ -94,9 +94,9 @@ pub struct Telling {
     /// The batches with these events.
     pub late: LateEvents,
     /// The output of each slot for these batches.
-    pub parts: Vec<(Slot, Bytes)>,
+    pub outputs: Vec<(Slot, Bytes)>,
     /// About the bytes of each entry of the round.
-    pub part_bytes: usize,
+    pub entry_bytes: usize,
 }
 
 fn reasons_of(dead: &DeadLetters) -> Reasons {
@@ -115,9 +115,9 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
         StreamTask::Archive(archiving) => {
             archiving.run(records).map(Box::new).map(StreamOutput::Parts)
         }
-        StreamTask::Publish(making) => round(making, records),
+        StreamTask::Publish(input) => round(input, records),
         StreamTask::Views(task) => views::execute(*task, records),
-        StreamTask::Late(telling) => late(*telling),
+        StreamTask::Late(input) => late(*input),
         StreamTask::Cut(located) => {
             Ok(StreamOutput::Cut(parts::read(&located, records)?.batch.cut))
         }
@@ -133,26 +133,26 @@ pub(crate) fn execute(task: StreamTask, records: &dyn Records) -> Result<StreamO
     }
 }
 
-fn round(making: Box<Making>, records: &dyn Records) -> Result<StreamOutput, Stop> {
-    let Making { plan, cut, wanted, parts, fresh, sets, known, part_bytes } = &*making;
-    let (fresh, part_bytes) = (read_fresh(fresh, sets, records)?, *part_bytes);
-    let made = publish(plan, cut, wanted, parts, (&fresh, known));
+fn round(input: Box<RoundInput>, records: &dyn Records) -> Result<StreamOutput, Stop> {
+    let RoundInput { plan, cut, wanted, outputs, fresh, sets, known, entry_bytes } = &*input;
+    let (fresh, entry_bytes) = (read_fresh(fresh, sets, records)?, *entry_bytes);
+    let made = publish(plan, cut, wanted, outputs, (&fresh, known));
     match made.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))? {
-        Made::Touched(touches) => Ok(StreamOutput::Touched(touches, making)),
+        Made::Touched(touches) => Ok(StreamOutput::Touched(touches, input)),
         Made::Batch(batch) => {
-            drop((making, fresh));
-            Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
+            drop((input, fresh));
+            Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, entry_bytes))))
         }
     }
 }
 
-fn late(telling: Telling) -> Result<StreamOutput, Stop> {
-    let Telling { plan, cut, until_ms, late, parts, part_bytes } = telling;
-    let rows = late_rows(&plan, &cut, &late, &parts);
+fn late(input: LateInput) -> Result<StreamOutput, Stop> {
+    let LateInput { plan, cut, until_ms, late, outputs, entry_bytes } = input;
+    let rows = late_rows(&plan, &cut, &late, &outputs);
     let rows = rows.map_err(|mismatch| Stop::Mismatch(mismatch.to_string()))?;
     let late = late.batches.into_iter().map(|batch| (late.edge, batch)).collect();
     let batch = OutputBatch { rows, late, ..OutputBatch::new(cut, until_ms) };
-    Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, part_bytes))))
+    Ok(StreamOutput::Output(Box::new(EncodedRound::new(batch, entry_bytes))))
 }
 
 fn read_fresh(

@@ -1,11 +1,11 @@
-//! A courier reads one committed batch from the part of its statement, and sends it as a client would. Any node can do that, and the
-//! [relay](crate::relay) asks an owner of the block.
+//! A worker of the [relay](crate::relay) reads one committed batch from the part of its statement, and sends it as a
+//! client would. Any node can do that; the relay asks an owner of the block.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Origin, Outbox, Relayed};
+use cortado_core::coordinator::{Facts, InternalRequest, Origin, Outbox};
 use cortado_engine::blocks::unpack_text;
 use cortado_protocol::client::{BatchOutcome, ClientError};
 use cortado_protocol::job::BatchHeader;
@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 /// A batch without an outcome begins again after this time.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a coordinator asks of a courier. The answer is a [`BatchOutcome`], which refuses a block that can't be read.
+/// What a coordinator asks of a worker. The answer is a [`BatchOutcome`], which refuses a block that can't be read.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Order {
-    /// The stream's owner. The courier acts in that name, so that no commit reaches the blocks of others.
+pub(super) struct RelayTask {
+    /// The stream's owner. The worker acts in that name, so that no commit reaches the blocks of others.
     pub(super) owner: String,
     /// The block, unless the commit is skipped.
     pub(super) block: Option<Wanted>,
@@ -30,45 +30,44 @@ pub(super) struct Order {
     pub(super) number: u64,
 }
 
-/// An order in progress.
-struct Trip {
+/// A task in progress.
+struct Sending {
     origin: Origin,
     job: JobId,
-    order: Order,
+    task: RelayTask,
     /// The pieces of its block so far.
     read: Vec<u8>,
     until: Duration,
 }
 
-/// The orders of this node, by the tickets of their requests.
+/// The tasks of this node, by the tickets of their requests.
 #[derive(Default)]
-pub(super) struct Couriers(BTreeMap<u64, Trip>);
+pub(super) struct RelayWorkers(BTreeMap<u64, Sending>);
 
-impl Couriers {
-    /// Takes an encoded [`Order`].
+impl RelayWorkers {
+    /// Takes an encoded [`RelayTask`].
     pub(super) fn begin(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         origin: Origin,
         job: JobId,
-        order: &[u8],
+        task: &[u8],
     ) {
-        if let Ok(order) = frame::from_postcard(order) {
-            self.read(
-                out,
-                Trip { origin, job, order, read: Vec::new(), until: facts.now + TIMEOUT },
-            );
+        if let Ok(task) = frame::from_postcard(task) {
+            let until = facts.now + TIMEOUT;
+            self.read(out, Sending { origin, job, task, read: Vec::new(), until });
         }
     }
 
-    fn read(&mut self, out: &mut Outbox, trip: Trip) {
-        let Some(block) = trip.order.block.clone() else {
-            return self.send(out, trip, Bytes::new());
+    fn read(&mut self, out: &mut Outbox, sending: Sending) {
+        let Some(block) = sending.task.block.clone() else {
+            return self.send(out, sending, Bytes::new());
         };
-        let (ticket, wanted) = (out.relay_ticket(), Wanted { offset: trip.read.len(), ..block });
-        out.relay(trip.job, Relayed::Read(ticket, trip.caller(Role::Client), wanted));
-        self.0.insert(ticket, trip);
+        let wanted = Wanted { offset: sending.read.len(), ..block };
+        let (ticket, caller) = (out.internal_ticket(), sending.caller(Role::Client));
+        out.request(sending.job, InternalRequest::Read(ticket, caller, wanted));
+        self.0.insert(ticket, sending);
     }
 
     /// Takes a piece of a block.
@@ -78,48 +77,49 @@ impl Couriers {
         ticket: u64,
         pieces: Result<Bytes, ClientError>,
     ) {
-        let Some(mut trip) = self.0.remove(&ticket) else { return };
+        let Some(mut sending) = self.0.remove(&ticket) else { return };
         let piece = pieces
             .as_ref()
             .ok()
             .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
         if let Some(Piece { bytes, is_last, .. }) = piece {
-            trip.read.extend_from_slice(&bytes);
+            sending.read.extend_from_slice(&bytes);
             if !is_last {
-                return self.read(out, trip);
+                return self.read(out, sending);
             }
-            if let Some(payload) = unpack_text(&std::mem::take(&mut trip.read).into()) {
-                return self.send(out, trip, payload.into());
+            if let Some(payload) = unpack_text(&std::mem::take(&mut sending.read).into()) {
+                return self.send(out, sending, payload.into());
             }
         }
         let why = pieces.err().unwrap_or_else(|| ClientError::bad_input("a block has no events"));
-        trip.answer(out, &BatchOutcome::Refused(why));
+        sending.answer(out, &BatchOutcome::Refused(why));
     }
 
-    fn send(&mut self, out: &mut Outbox, trip: Trip, payload: Bytes) {
-        let (ticket, Order { head, number, .. }) = (out.relay_ticket(), &trip.order);
+    fn send(&mut self, out: &mut Outbox, sending: Sending, payload: Bytes) {
+        let (ticket, RelayTask { head, number, .. }) = (out.internal_ticket(), &sending.task);
         let header =
             BatchHeader::of_events(head.clone(), *number, content_hash(&payload), 0).sparse();
-        out.relay(trip.job, Relayed::Send(ticket, trip.caller(Role::Admin), header, payload));
-        self.0.insert(ticket, trip);
+        let caller = sending.caller(Role::Admin);
+        out.request(sending.job, InternalRequest::Send(ticket, caller, header, payload));
+        self.0.insert(ticket, sending);
     }
 
     /// Takes the outcome of a batch.
     pub(super) fn on_sent(&mut self, out: &mut Outbox, ticket: u64, outcome: &BatchOutcome) {
-        if let Some(trip) = self.0.remove(&ticket) {
-            trip.answer(out, outcome);
+        if let Some(sending) = self.0.remove(&ticket) {
+            sending.answer(out, outcome);
         }
     }
 
     pub(super) fn tick(&mut self, now: Duration) {
-        self.0.retain(|_, trip| now < trip.until);
+        self.0.retain(|_, sending| now < sending.until);
     }
 }
 
-impl Trip {
+impl Sending {
     /// The stream's keeper. It reads only its own blocks, but what is committed is sent whoever owns the stream by now.
     fn caller(&self, role: Role) -> Caller {
-        Caller::new(&*self.order.owner, role)
+        Caller::new(&*self.task.owner, role)
     }
 
     fn answer(&self, out: &mut Outbox, outcome: &BatchOutcome) {
