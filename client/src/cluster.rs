@@ -433,7 +433,7 @@ impl Cluster {
 
     /// Waits until a node answers no more. A request may take long, for example while a job ends, and
     /// its node may die meanwhile; the connection alone shows that only after its idle time.
-    async fn silence_of(&self, addr: SocketAddr) -> NoAnswer {
+    pub(crate) async fn silence_of(&self, addr: SocketAddr) -> NoAnswer {
         loop {
             tokio::time::sleep(VIEW_TIMEOUT).await;
             if let Err(silence) = self.check(addr, VIEW_TIMEOUT).await {

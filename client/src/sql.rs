@@ -1,5 +1,6 @@
 //! Runs SQL, on a cluster or in this process.
 
+mod backend;
 mod objects;
 mod port;
 
@@ -11,12 +12,13 @@ use cortado_sdk::{Observer, Progress};
 pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
 use cortado_session::{Event, Listener, Script, lock};
 
-pub(crate) use self::port::{session_here, session_on};
+pub(crate) use self::backend::Backend;
+pub(crate) use self::port::{backup_session, connect, session_here};
 use crate::{Cluster, Error};
 
 /// Runs statements. A transaction may span several calls, and is rolled back if the session is dropped.
 pub struct Session {
-    session: cortado_session::Session,
+    session: Backend,
     warnings: Warnings,
     /// The folder for the files of rows.
     temporary: PathBuf,
@@ -44,12 +46,12 @@ impl Listener for Warnings {
 }
 
 impl Session {
-    /// A session whose jobs and tables are in a cluster.
+    /// A session in a node of a cluster. It reads the files of this machine.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
         Self {
             temporary: options.temporary.clone(),
-            session: session_on(cluster, options),
+            session: Backend::new(Some(cluster), options),
             warnings: Warnings::default(),
         }
     }
@@ -58,19 +60,21 @@ impl Session {
     #[must_use]
     pub fn in_process(options: Options) -> Self {
         let temporary = options.temporary.clone();
-        Self { session: session_here(options), warnings: Warnings::default(), temporary }
+        Self { session: Backend::new(None, options), warnings: Warnings::default(), temporary }
     }
 
     /// Whether the cluster keeps the results of queries under the ids of their jobs. By default it does.
     #[must_use]
-    pub fn keeping(self, keeps: bool) -> Self {
-        Self { session: self.session.keeping(keeps), ..self }
+    pub fn keeping(mut self, keeps: bool) -> Self {
+        self.session.preferences().keeps_nothing = !keeps;
+        self
     }
 
     /// If a text runs again with this key within a day, its changes happen once.
     #[must_use]
-    pub fn idempotent(self, key: Option<String>) -> Self {
-        Self { session: self.session.idempotent(key), ..self }
+    pub fn idempotent(mut self, key: Option<String>) -> Self {
+        self.session.preferences().idempotency_key = key;
+        self
     }
 
     /// Runs all statements of a text, and returns the answer of the last one. After dropping the future, call

@@ -41,6 +41,7 @@ mod refill;
 mod rights;
 mod s3_mocks;
 mod security;
+mod session_faults;
 mod sizes;
 mod slow_node;
 mod slt;

@@ -130,7 +130,7 @@ fn columns_of_one_name_all_reach_formats_with_keys() {
 }
 
 /// A file so large that finding its types reads only a small part of it.
-fn numbers() -> TempDir {
+pub(crate) fn numbers() -> TempDir {
     let data = tempfile::tempdir().unwrap();
     let rows: String = (1..=20_000).map(|n| format!("{n},{}\n", "x".repeat(1_000))).collect();
     fs::write(data.path().join("numbers.csv"), format!("n,filler\n{rows}")).unwrap();

@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_backup::{Repository, Selection, Summary, Watcher};
-use cortado_session::Options;
 
 use super::args::{BackupCommand, NameArguments, OfflineCommand};
 use super::output::{self, Output, bytes, grouped, quoted, table};
 use super::progress_bar::ProgressBar;
 use super::signals::{Signals, interrupted};
-use crate::sql::session_on;
+use crate::sql::backup_session;
 use crate::{Cluster, Error};
 
 /// Commands that are shorter show no progress.
@@ -50,7 +49,7 @@ pub(super) async fn run(
     command: BackupCommand,
     output: Output,
 ) -> Result<(), Error> {
-    let (mut session, cluster) = (session_on(Arc::clone(&cluster), Options::default()), &*cluster);
+    let (mut session, cluster) = (backup_session(Arc::clone(&cluster)), &*cluster);
     match command {
         BackupCommand::Create { target, names: NameArguments { only, except } } => {
             let (target, selection) = (Repository::at(&target.place)?, Selection { only, except });

@@ -16,7 +16,7 @@ use super::job_text;
 use super::output::{Output, receipt_line, table, warn};
 use super::results::finish;
 use crate::cluster::unexpected;
-use crate::sql::session_on;
+use crate::sql::connect;
 use crate::{Cluster, Error, job, verify};
 
 pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error> {
@@ -47,7 +47,7 @@ pub(super) async fn status(cluster: &Cluster, id: JobId, output: Output) -> Resu
 pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
     let status = job::status(cluster.as_ref(), id, Duration::ZERO).await?;
     let sentence = if id.is_writer() && status.state == JobState::Done {
-        job_text::outcome(session_on(cluster, Default::default()).table_of_job(id).await?)
+        job_text::outcome(connect(cluster, Default::default()).table_of_job(id).await?)
     } else {
         job_text::explain(&status)
     };
@@ -74,7 +74,7 @@ pub(super) async fn cancel(cluster: &Cluster, id: JobId, output: Output) -> Resu
 }
 
 pub(super) async fn delete(cluster: Arc<Cluster>, id: JobId, output: Output) -> Result<(), Error> {
-    session_on(cluster, Default::default()).delete_job(id).await?;
+    connect(cluster, Default::default()).delete_job(id).await?;
     output.show(&json!({ "job": id, "deleted": true }), |_| format!("job {id}: deleted"))
 }
 

@@ -27,7 +27,7 @@ use super::spool::Spool;
 use super::sql_progress::SqlProgress;
 use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
-use crate::sql::session_on;
+use crate::sql::connect;
 use crate::{Cluster, Error, Observer, Progress, dataset, files};
 
 /// The arguments for the steps after the submission.
@@ -142,8 +142,8 @@ async fn plan_sql(
     };
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy();
     let name = &name[..name.floor_char_boundary(NAME_BYTES)];
-    let mut session =
-        session_on(Arc::clone(cluster), options).rejecting(max_rejects.unwrap_or_default());
+    let mut session = connect(Arc::clone(cluster), options);
+    session.preferences.max_rejects = max_rejects.unwrap_or_default();
     if let Some(job) = job
         && let Some(spec) = existing(cluster, job).await?
     {
@@ -336,9 +336,8 @@ async fn go_on(
     progress.finish();
     rest.done.store(true, Ordering::Relaxed);
     if spec.job.is_writer() {
-        let max_rejects = rest.max_rejects.unwrap_or_default();
-        let mut session =
-            session_on(Arc::clone(cluster), Options::default()).rejecting(max_rejects);
+        let mut session = connect(Arc::clone(cluster), Options::default());
+        session.preferences.max_rejects = rest.max_rejects.unwrap_or_default();
         if let Answer::Created { table, rows } | Answer::Inserted { table, rows } =
             session.resume(spec.job, &SqlProgress::new()).await?
         {

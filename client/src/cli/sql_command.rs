@@ -11,9 +11,10 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::sync::Arc;
 
-use cortado_engine::sql::{Assigned, SqlState, Statement};
+use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::job::JobState;
-use cortado_session::{Options, Script, Session};
+use cortado_session::connection::Preferences;
+use cortado_session::{Options, Script};
 use serde_json::json;
 
 use self::printer::Printer;
@@ -24,7 +25,7 @@ use super::confirm;
 use super::output::{self, Output};
 use super::signals::{Interruption, Signals, interrupted};
 use super::sql_progress::SqlProgress;
-use crate::sql::{session_here, session_on};
+use crate::sql::Backend;
 use crate::{Cluster, Error};
 
 pub(super) async fn run(
@@ -78,17 +79,17 @@ pub(super) async fn run(
         ..Options::default()
     };
     let is_local = cluster.is_none();
-    let session = match cluster {
-        Some(cluster) => session_on(cluster, options).keeping(!no_keep),
-        None => {
-            output::note("no cluster is configured, so this process computes (see --cluster)");
-            session_here(options)
-        }
+    if is_local {
+        output::note("no cluster is configured, so this process computes (see --cluster)");
+    }
+    let (mut session, is_open_ended) = (Backend::new(cluster, options), script.is_none());
+    *session.preferences() = Preferences {
+        max_rejects,
+        keeps_nothing: no_keep,
+        is_open_ended,
+        dialect,
+        idempotency_key,
     };
-    let dialect = dialect.map(|name| Assigned::new("dialect", Some(&name))).transpose()?;
-    let session = session.beginning_with(dialect).rejecting(max_rejects);
-    let session =
-        if script.is_none() { session.open_ended() } else { session.idempotent(idempotency_key) };
     let signals = Signals::catch()?;
     let mut command =
         Command { session, printer, output, signals, is_local, asks, must_end: false };
@@ -123,7 +124,7 @@ fn tell_code(error: &Error, output: Output) {
 }
 
 struct Command {
-    session: Session,
+    session: Backend,
     printer: Printer,
     output: Output,
     signals: Signals,
@@ -140,7 +141,7 @@ impl Command {
         for (at, statement) in script.statements().iter().enumerate() {
             self.printer.check_statement(statement)?;
             if self.asks {
-                self.confirm(statement).await?;
+                self.confirm(script, at).await?;
             }
             let progress = SqlProgress::new();
             let answer = tokio::select! {
@@ -168,8 +169,8 @@ impl Command {
         Ok(())
     }
 
-    async fn confirm(&mut self, statement: &Statement) -> Result<(), Error> {
-        let asked = async { confirm::ask(self.session.loss_of(statement).await?).await };
+    async fn confirm(&mut self, script: &Script, at: usize) -> Result<(), Error> {
+        let asked = async { confirm::ask(self.session.loss_of(script, at).await?).await };
         tokio::select! {
             answer = asked => answer,
             _ = self.signals.next() => {

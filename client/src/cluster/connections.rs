@@ -3,15 +3,19 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::SocketAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
+use cortado_protocol::frame::Channel;
 use cortado_protocol::{NodeId, limits};
 use cortado_sdk::NoAnswer;
 use cortado_session::lock;
+use cortado_transport::Duplex;
 use cortado_transport::{
     ClientTls, ConnectError, Endpoint, FrameReader, FrameWriter, fingerprint, peer_certificate,
 };
+use futures_util::future::BoxFuture;
 use quinn::Connection;
 
 use super::race::prefer_own;
@@ -40,6 +44,8 @@ struct Open {
     endpoints: HashMap<(bool, bool), Endpoint>,
     /// By the address under which callers know the node.
     connections: HashMap<SocketAddr, Connection>,
+    /// What the [lasting](Lasting) streams to each node share.
+    lasting: HashMap<SocketAddr, Weak<()>>,
     /// By published address.
     own: HashMap<SocketAddr, OwnAddress>,
 }
@@ -51,6 +57,23 @@ struct OwnAddress {
     addr: SocketAddr,
     /// Whether the present connection was chosen with this address in mind.
     is_tried: bool,
+}
+
+/// The stream of a session. Its connection is not closed when another request gets no answer in time, since a transaction
+/// would end with it.
+pub(crate) struct Lasting {
+    pub(super) duplex: Duplex,
+    _mark: Arc<()>,
+}
+
+impl Channel for Lasting {
+    fn send(&mut self, piece: Bytes) -> BoxFuture<'_, bool> {
+        self.duplex.send(piece)
+    }
+
+    fn receive(&mut self) -> BoxFuture<'_, Option<Bytes>> {
+        self.duplex.receive()
+    }
 }
 
 impl Connections {
@@ -105,6 +128,14 @@ impl Connections {
         Ok((FrameWriter::new(send), FrameReader::new(receive, limits::CLIENT_FRAME_BYTES)))
     }
 
+    pub(super) async fn open_lasting(&self, addr: SocketAddr) -> Result<Lasting, NoAnswer> {
+        let (writer, reader) = self.open_stream(addr).await?;
+        let lasting = &mut lock(&self.open).lasting;
+        let mark = lasting.get(&addr).and_then(Weak::upgrade).unwrap_or_default();
+        lasting.insert(addr, Arc::downgrade(&mark));
+        Ok(Lasting { duplex: Duplex(writer, reader), _mark: mark })
+    }
+
     async fn dial(&self, addr: SocketAddr, expect: Option<NodeId>) -> Result<Connection, NoAnswer> {
         let endpoint =
             match lock(&self.open).endpoints.entry((addr.is_ipv4(), addr.ip().is_loopback())) {
@@ -123,9 +154,11 @@ impl Connections {
         Some(no_answer(reason.into()))
     }
 
-    /// Closes the connection to a node, if there is one.
+    /// Makes the next request to a node dial again, and closes the connection unless it has a lasting stream.
     pub(super) fn drop(&self, addr: SocketAddr) {
-        if let Some(connection) = lock(&self.open).connections.remove(&addr) {
+        let mut open = lock(&self.open);
+        let lasts = open.lasting.remove(&addr).is_some_and(|mark| mark.strong_count() > 0);
+        if let Some(connection) = open.connections.remove(&addr).filter(|_| !lasts) {
             connection.close(0u32.into(), b"given up");
         }
     }

@@ -1,47 +1,66 @@
-//! Opens a session at a node, for the statements that need schemas or grants.
+//! Opens a session at a node.
 
+use std::net::SocketAddr;
 use std::time::Instant;
 
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
-use cortado_sdk::{Error, NoAnswer, Requests};
+use cortado_sdk::upload::Port as _;
+use cortado_sdk::{Causes, Error, NoAnswer, Requests};
 use cortado_session::lock;
-use cortado_transport::Duplex;
 
+use super::connections::Lasting;
 use super::{Cluster, ROUND_PAUSE, VIEW_TIMEOUT};
 
 impl Cluster {
-    /// The stream of a new session at a node that answers.
-    pub(crate) async fn open_session(&self) -> Result<Duplex, Error> {
-        let deadline = Instant::now() + self.patience;
+    /// The stream of a new session at a node that answers, with the node's address. The nodes that were `tried` come last.
+    pub(crate) async fn open_session(
+        &self,
+        tried: &[SocketAddr],
+    ) -> Result<(Lasting, SocketAddr), Error> {
+        let (deadline, mut causes) = (Instant::now() + self.patience, Causes::default());
+        let mut is_known = tried.is_empty() && lock(&self.known).view.is_some();
         loop {
-            self.overview().await?;
-            let why = match tokio::time::timeout(VIEW_TIMEOUT, self.try_session()).await {
-                Ok(Ok((ClientResponse::Accepted, stream))) => return Ok(stream),
-                Ok(Ok((ClientResponse::Error(error), _)))
-                    if error.kind == ErrorKind::Unavailable =>
-                {
-                    error.message
+            if !std::mem::take(&mut is_known) {
+                self.overview().await?;
+            }
+            let mut candidates = self.candidates(&mut causes).await;
+            candidates.sort_by_key(|addr| tried.iter().rposition(|earlier| earlier == addr));
+            for addr in candidates {
+                let opened = tokio::time::timeout(VIEW_TIMEOUT, self.try_session(addr)).await;
+                match opened.unwrap_or_else(|_| Err(NoAnswer::silence("it opens no session"))) {
+                    Ok((ClientResponse::Accepted, stream)) => {
+                        lock(&self.known).last = Some(addr);
+                        return Ok((stream, addr));
+                    }
+                    Ok((ClientResponse::Error(error), _))
+                        if error.kind == ErrorKind::Unavailable =>
+                    {
+                        causes.add(addr, &NoAnswer::new(error.message));
+                    }
+                    Ok((ClientResponse::Error(error), _)) => return Err(error.into()),
+                    Ok(_) => return Err(Error::unexpected()),
+                    Err(silence) => {
+                        causes.add(addr, &self.connections.refusal(addr).unwrap_or(silence))
+                    }
                 }
-                Ok(Ok((ClientResponse::Error(error), _))) => return Err(error.into()),
-                Ok(Ok(_)) => return Err(Error::unexpected()),
-                Ok(Err(silence)) => silence.to_string(),
-                Err(_) => "a node opens no session".to_owned(),
-            };
+            }
+            self.check_refusals(&causes)?;
             if Instant::now() + ROUND_PAUSE >= deadline {
-                return Err(self.unreachable(&why));
+                return Err(self.unreachable(&causes.to_string()));
             }
             tokio::time::sleep(ROUND_PAUSE).await;
         }
     }
 
-    /// Asks the node that has answered last.
-    async fn try_session(&self) -> Result<(ClientResponse, Duplex), NoAnswer> {
-        let addr = lock(&self.known).last.ok_or_else(|| NoAnswer::silence("no node answers"))?;
-        let (mut writer, mut reader) = self.connections.open_stream(addr).await?;
-        writer.write(ClientRequest::Session.encode()).await.map_err(NoAnswer::new)?;
-        let answer = reader.message().await.map_err(NoAnswer::new)?;
+    async fn try_session(&self, addr: SocketAddr) -> Result<(ClientResponse, Lasting), NoAnswer> {
+        if !self.is_awake(addr, VIEW_TIMEOUT, false).await {
+            return Err(NoAnswer::silence("it does not answer, or is ill"));
+        }
+        let mut stream = self.connections.open_lasting(addr).await?;
+        stream.duplex.0.write(ClientRequest::Session.encode()).await.map_err(NoAnswer::new)?;
+        let answer = stream.duplex.1.message().await.map_err(NoAnswer::new)?;
         let (answer, _) =
             answer.ok_or_else(|| NoAnswer::new("the node closed the stream without an answer"))?;
-        Ok((answer, Duplex(writer, reader)))
+        Ok((answer, stream))
     }
 }

@@ -1,21 +1,24 @@
-//! Carries the jobs of a session to a cluster.
+//! Opens the sessions of this client, and carries its files to the cluster.
 
 use std::convert::Infallible;
+use std::future::pending;
+use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::frame::Channel;
-use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
-use cortado_sdk::publisher::{Outcome, Port as _};
-use cortado_sdk::upload::{PublisherPort, Uploader};
+use cortado_sdk::upload::Uploader;
 use cortado_sdk::{Error, Observer, Progress, Reply, Requests};
-use cortado_session::{Options, Port, Session};
+use cortado_session::connection::{Connection, Nodes};
+use cortado_session::{Options, Port, Session, lock};
+use futures_util::future::BoxFuture;
 
 use super::objects::FilesAndObjects;
 use crate::upload::LocalFiles;
@@ -24,9 +27,19 @@ use crate::{Cluster, job};
 /// Time between two looks at the stages of a long query.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// A session that sends the files of this machine to a cluster.
-pub(crate) fn session_on(cluster: Arc<Cluster>, options: Options) -> Session {
-    Session::new(Arc::new(SessionPort(cluster)), Arc::new(FilesAndObjects), Arc::default(), options)
+/// The connection to a session in a node, which gets the files of this machine.
+pub(crate) fn connect(cluster: Arc<Cluster>, options: Options) -> Connection {
+    Connection::new(
+        Arc::new(SessionPort(cluster, Mutex::default())),
+        Arc::new(FilesAndObjects),
+        options,
+    )
+}
+
+/// A session in this process for the steps of a backup or a restore. It takes an admin, and runs no statement of a user.
+pub(crate) fn backup_session(cluster: Arc<Cluster>) -> Session {
+    let port = Arc::new(SessionPort(cluster, Mutex::default()));
+    Session::new(port, Arc::new(FilesAndObjects), Arc::default(), Options::default())
 }
 
 /// A session that computes in this process.
@@ -34,7 +47,28 @@ pub(crate) fn session_here(options: Options) -> Session {
     Session::in_process(options).finding(Arc::new(FilesAndObjects))
 }
 
-struct SessionPort(Arc<Cluster>);
+/// With the nodes that the present call has had its sessions at, in order.
+struct SessionPort(Arc<Cluster>, Mutex<Vec<SocketAddr>>);
+
+impl Nodes for SessionPort {
+    fn open(&self, moves: bool) -> Reply<'_, Box<dyn Channel>> {
+        Box::pin(async move {
+            let mut tried = if moves { lock(&self.1).clone() } else { Vec::new() };
+            let (stream, addr) = self.0.open_session(&tried).await?;
+            tried.push(addr);
+            *lock(&self.1) = tried;
+            Ok(Box::new(stream) as _)
+        })
+    }
+
+    fn silence(&self) -> BoxFuture<'_, String> {
+        let addr = lock(&self.1).last().copied();
+        Box::pin(async move {
+            let Some(addr) = addr else { return pending().await };
+            format!("{addr}: {}", self.0.silence_of(addr).await)
+        })
+    }
+}
 
 impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
@@ -59,24 +93,6 @@ impl Requests for SessionPort {
 }
 
 impl Port for SessionPort {
-    fn send_events(
-        &self,
-        stream: JobId,
-        header: BatchHeader,
-        payload: Bytes,
-    ) -> Reply<'_, Outcome> {
-        let port = PublisherPort::new(self.0.clone(), stream, &());
-        Box::pin(async move { Ok(port.send(header, payload).await?) })
-    }
-
-    fn open_session(&self) -> Reply<'_, Box<dyn Channel>> {
-        Box::pin(async { Ok(Box::new(self.0.open_session().await?) as _) })
-    }
-
-    fn can_resume(&self) -> bool {
-        true
-    }
-
     fn upload<'a>(
         &'a self,
         spec: &'a Arc<JobSpec>,

@@ -99,7 +99,7 @@ pub(crate) async fn listed_now(
 
 /// What the present grants give a caller.
 pub(crate) async fn rights_of(site: &Site, caller: &Caller) -> Result<StreamRights, Refused> {
-    let port = Arc::new(site.inside()?.acting_as(caller.clone()).for_session());
+    let port = Arc::new(site.inside()?.acting_as(caller.clone()).for_session(None));
     let mut session =
         Session::new(port, Arc::new(OwnFiles), Arc::clone(&site.shared), Options::default());
     Ok(session.stream_rights().await.map_err(ClientError::from)?)

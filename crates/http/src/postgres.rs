@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use crate::answer::Refused;
 use crate::site::{Shown, Site, valid_token};
 use crate::sql::permits::{Account, RequestPermit};
-use crate::sql::port::{beyond_share, make_room, script_of, session_of};
+use crate::sql::port::{Paths, beyond_share, make_room, script_of, session_of};
 use crate::sql::running::note_end;
 use crate::sql::threads;
 
@@ -78,7 +78,7 @@ fn admit(site: &Arc<Site>, login: &Login) -> Result<(Arc<Client>, Session), Fail
         .ok_or_else(Failure::wrong_password)?;
     caller.may(Right::Any).map_err(|refusal| Failure::fatal(SqlState::LOGIN, refusal.message))?;
     let permit = Arc::new(site.permits.idle(Account::of(&caller.name)));
-    let session = session_of(site, &caller, None, &permit, Options::default())
+    let session = session_of(site, &caller, Paths::Datasets(None), &permit, Options::default())
         .map_err(|problem| starting(problem.into()))?;
     Ok((Arc::new(Client { site: Arc::clone(site), caller, token, permit }), session))
 }

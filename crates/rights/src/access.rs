@@ -167,11 +167,6 @@ impl Access {
         self.keeps(target) || matches!(target.kind, Kind::Stream | Kind::View) && self.owns(target)
     }
 
-    /// Whether it has got a stream that another name may have started.
-    pub fn may_hold_more(&self) -> bool {
-        self.rights.given_to().any(|owner| self.acts_for(owner))
-    }
-
     /// Whether its statements can name a relation. Only the names in schemas are no secret.
     pub fn finds(&self, target: Target<'_>) -> bool {
         self.reads_all()
@@ -189,13 +184,6 @@ impl Access {
             Some((_, acl)) if !self.privileges_in(acl).contains(Privileges::USAGE) => false,
             _ => !self.privileges(target).is_empty(),
         }
-    }
-
-    /// Whether a schema, a role or a grant may give it more than it keeps.
-    pub fn may_have_more(&self) -> bool {
-        let concerns =
-            |acl: &Acl| acl.grants.keys().chain(&acl.owner).any(|name| self.is_grantee(name));
-        self.who.1.len() > 1 || self.rights.acls().any(concerns)
     }
 
     /// Of the schemas in a search path, those that exist and that it may use.

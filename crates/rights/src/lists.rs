@@ -170,11 +170,6 @@ impl Rights {
         names
     }
 
-    /// The owners of the streams and the materialized views that were given away.
-    pub fn given_to(&self) -> impl Iterator<Item = &str> {
-        self.relations.values().filter_map(|acl| acl.owner.as_deref())
-    }
-
     /// The lists of all schemas and relations.
     pub fn acls(&self) -> impl Iterator<Item = &Acl> {
         self.schemas.values().chain(self.relations.values())

@@ -32,8 +32,6 @@ pub(crate) struct Environment {
     pub(crate) idempotency_key: Option<String>,
     /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.
     pub(crate) is_served: bool,
-    /// Whether it runs the statements of a client's session, whose files it can't reach.
-    pub(crate) is_relayed: bool,
     /// Whether rows need no receipt, unless the cluster keeps them.
     pub(crate) omits_receipts: bool,
     /// The rows for the present `COPY … FROM STDIN`.

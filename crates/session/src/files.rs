@@ -1,7 +1,8 @@
 //! The files that statements name: where they are, and how they are read.
 
 pub(crate) mod finder;
-pub(crate) mod pipes;
+pub(crate) mod machine;
+mod pipes;
 pub(crate) mod scratch;
 pub(crate) mod staging;
 
@@ -11,9 +12,9 @@ use std::path::PathBuf;
 use cortado_dataset::{Depth, Discovered};
 use cortado_engine::sql::{Catalog, FileTable, Parameter, nearest};
 use cortado_sdk::Error;
+use serde::{Deserialize, Serialize};
 
-use self::finder::Finder;
-use self::pipes::Pipes;
+use self::machine::Machine;
 use crate::listener::{Event, Listener};
 
 /// How a session finds and reads files, and how it runs jobs.
@@ -50,7 +51,7 @@ impl Default for Options {
 }
 
 /// An option of `docs/reference/formats.md`, such as `delimiter`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Reading {
     /// The pattern that it applies to, as queries write it; `None` for all.
     pub pattern: Option<String>,
@@ -61,12 +62,14 @@ pub struct Reading {
 }
 
 /// The patterns and columns that a session has met, by which it finds options that name nothing.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Seen {
     pub(crate) patterns: BTreeSet<String>,
     pub(crate) columns: BTreeSet<String>,
     /// Whether a statement has named files, even if they could not be read.
     pub(crate) has_files: bool,
+    /// Whether one has named a pipe or remote objects.
+    pub(crate) has_copies: bool,
 }
 
 impl Seen {
@@ -100,7 +103,6 @@ pub(crate) struct Files<'o> {
     options: &'o Options,
     /// Whether a malformed row fails the job.
     is_strict: bool,
-    finder: &'o dyn Finder,
     found: Vec<Pattern>,
     pub(crate) root: PathBuf,
 }
@@ -116,8 +118,8 @@ struct Pattern {
 }
 
 impl<'o> Files<'o> {
-    pub(crate) fn new(options: &'o Options, is_strict: bool, finder: &'o dyn Finder) -> Self {
-        Self { options, is_strict, finder, found: Vec::new(), root: options.data.clone() }
+    pub(crate) fn new(options: &'o Options, is_strict: bool) -> Self {
+        Self { options, is_strict, found: Vec::new(), root: options.data.clone() }
     }
 
     /// Looks at the files of a pattern, and describes them in the catalog. That replaces an earlier look.
@@ -125,20 +127,15 @@ impl<'o> Files<'o> {
         &mut self,
         pattern: String,
         depth: Depth,
-        pipes: &mut Pipes,
+        machine: &mut Machine,
         to: &mut Catalog,
     ) -> Result<(), Error> {
-        let path = match self.finder.pipe(&self.options.data, &pattern) {
-            _ if pattern.contains("://") => {
-                pipes.download(&pattern, self.finder, &self.options.temporary).await?
-            }
-            Some(pipe) => pipes.copy(pipe, &self.options.temporary).await?,
-            None => pattern.clone(),
-        };
+        let path = machine.copy(self.options, &pattern).await?.unwrap_or_else(|| pattern.clone());
         self.found.retain(|earlier| earlier.written != pattern);
         self.found.push(Pattern { written: pattern, path, depth, found: Discovered::default() });
-        let patterns: Vec<_> = self.found.iter().map(|file| file.path.as_str()).collect();
-        let (root, below) = self.finder.locate(&self.options.data, &patterns)?;
+        let patterns = self.found.iter().map(|file| file.path.clone()).collect();
+        let (root, below) = machine.locate(&self.options.data, patterns).await?;
+        let root = PathBuf::from(root);
         for (Pattern { written, depth, found, .. }, pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {
                 continue;
@@ -147,8 +144,7 @@ impl<'o> Files<'o> {
                 |reading: &&Reading| reading.pattern.as_ref().is_none_or(|only| only == written);
             let keys = self.options.read.iter().filter(applies);
             let keys = keys.map(|reading| (reading.key.clone(), reading.value.clone())).collect();
-            *found = self
-                .finder
+            *found = machine
                 .discover(root.clone(), pattern, keys, self.options.types.clone(), *depth)
                 .await?;
             if self.is_strict {
@@ -174,7 +170,8 @@ impl<'o> Files<'o> {
 
     /// Says what the files are taken for, and remembers them.
     pub(crate) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
-        for Pattern { written: pattern, found, .. } in &self.found {
+        for Pattern { written: pattern, path, found, .. } in &self.found {
+            seen.has_copies |= path != pattern;
             listener.tell(Event::Note(&found.note));
             seen.patterns.insert(pattern.clone());
             seen.columns.extend(found.table.columns.iter().map(|(name, _)| name.clone()));

@@ -23,6 +23,7 @@ use futures_util::future::BoxFuture;
 use tokio::runtime::Builder;
 use tokio::time::Instant;
 
+use crate::client::{Client, Told, takes_effect};
 use crate::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 /// How long a request is repeated while the cluster is not available.
@@ -33,6 +34,8 @@ pub const STATUS_WAIT: Duration = Duration::from_secs(1);
 const MEMORY: usize = 16 << 20;
 /// The stack of a session's thread, which the planner uses, too.
 pub const STACK_BYTES: usize = cortado_engine::STACK_BYTES + (8 << 20);
+/// After so long without an answer, a session tells its client, which may try another node. That outlasts an election.
+const STALL: Duration = Duration::from_secs(3);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -68,24 +71,27 @@ pub struct Inside {
     patience: Duration,
     /// Whether it stores times of this process's clock.
     dates: bool,
+    /// The client of its session, if that has one.
+    client: Option<Arc<Client>>,
 }
 
 impl Inside {
     /// A client that asks as `caller`.
     #[must_use]
     pub fn new(node: Arc<dyn Node>, caller: Caller) -> Self {
-        Self { node, sender: caller.clone(), caller, patience: PATIENCE, dates: true }
+        Self { node, sender: caller.clone(), caller, patience: PATIENCE, dates: true, client: None }
     }
 
     /// A client of the same node that asks as `caller`.
     #[must_use]
     pub fn acting_as(&self, caller: Caller) -> Self {
-        Self { node: Arc::clone(&self.node), sender: caller.clone(), caller, ..*self }
+        Self { sender: caller.clone(), caller, ..self.clone() }
     }
 
     /// The same client for a [`Session`], which checks the rights of a caller with a name. Nothing else may use it.
     #[must_use]
-    pub fn for_session(mut self) -> Self {
+    pub fn for_session(mut self, client: Option<Arc<Client>>) -> Self {
+        self.client = client;
         if !self.caller.name.is_empty() {
             self.sender.role = Role::Admin;
         }
@@ -110,7 +116,14 @@ impl Inside {
         header: BatchHeader,
         payload: Bytes,
     ) -> Answer<'_, BatchOutcome> {
-        self.node.send(self.sender.clone(), job, header, payload)
+        let sent = move || self.node.send(self.sender.clone(), job, header, payload);
+        match &self.client {
+            Some(client) => Box::pin(async move {
+                client.consent().await?;
+                sent().await
+            }),
+            None => sent(),
+        }
     }
 }
 
@@ -120,10 +133,16 @@ pub async fn ask(
     request: ClientRequest,
     passing: &[ErrorKind],
 ) -> Result<(ClientResponse, Bytes), ClientError> {
-    let since = Instant::now();
+    if let Some(client) = inside.client.as_ref().filter(|_| takes_effect(&request)) {
+        client.consent().await?;
+    }
+    let (since, mut client) = (Instant::now(), inside.client.as_ref());
     loop {
         match inside.ask(request.clone()).await {
-            Err(error) if passing.contains(&error.kind) && since.elapsed() < inside.patience => {
+            Err(error) if passing.contains(&error.kind) && since.elapsed() < inside.patience() => {
+                if let Some(client) = client.take_if(|_| since.elapsed() >= STALL) {
+                    client.send(Told::Stalled(error.message));
+                }
                 tokio::time::sleep(PAUSE).await
             }
             answer => return answer,
@@ -145,7 +164,7 @@ impl Requests for Inside {
     }
 
     fn patience(&self) -> Duration {
-        self.patience
+        self.client.as_ref().map_or(self.patience, |client| client.patience())
     }
 
     fn check_clock(&self, reading: Reading) -> Reply<'_, ()> {
@@ -159,6 +178,10 @@ impl Requests for Inside {
 }
 
 impl Port for Inside {
+    fn can_resume(&self) -> bool {
+        self.client.is_some()
+    }
+
     fn upload<'a>(
         &'a self,
         _: &'a Arc<JobSpec>,

@@ -1,6 +1,7 @@
 //! A job of a statement, before and after it runs.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::Prepared;
@@ -10,18 +11,21 @@ use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_sdk::Error;
 use serde::de::DeserializeOwned;
 
-use crate::files::finder::Finder;
+use crate::client::Client;
+use crate::files::machine::Machine;
 use crate::files::staging::Staging;
 use crate::results::csv::Csv;
 use crate::results::rows::{Content, Rows};
 use crate::terms;
 
 /// A plan with its files.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Job {
     pub(crate) prepared: Prepared,
     /// The folder from which the files are named.
     pub(crate) root: PathBuf,
+    /// The client that has that folder, and uploads the files. Otherwise this process has it.
+    pub(crate) client: Option<Arc<Client>>,
     /// Keeps that folder, if it is a temporary one.
     pub(crate) staging: Option<Staging>,
     pub(crate) tables: Vec<TableFiles>,
@@ -36,18 +40,19 @@ impl Job {
     pub(crate) async fn new(
         prepared: Prepared,
         root: PathBuf,
-        finder: &dyn Finder,
+        machine: &Machine,
     ) -> Result<Self, Error> {
         let mut job = Self { root, ..Self::without_files(prepared) };
         if !job.prepared.plan.tables().is_empty() {
-            job.tables = finder.scan(job.root.clone(), job.prepared.clone()).await?;
+            job.tables = machine.scan(job.root.clone(), job.prepared.clone()).await?;
+            job.client = machine.client().cloned();
         }
         Ok(job)
     }
 
     pub(crate) fn without_files(prepared: Prepared) -> Self {
-        let (root, staging, owner) = Default::default();
-        Self { prepared, root, staging, tables: vec![TableFiles::none()], owner, is_veiled: false }
+        let (root, client, staging, owner, is_veiled) = Default::default();
+        Self { prepared, root, client, staging, tables: vec![TableFiles::none()], owner, is_veiled }
     }
 
     /// Its specification, with at least so many slots.

@@ -1,5 +1,5 @@
 //! Runs SQL: plans each statement and computes it in place or on the nodes. Many rows go to a temporary file.
-//! `cortado sql` and `POST /api/v1/sql` share it.
+//! A session runs in a node, for HTTP, the PostgreSQL port and the [connection] of `cortado sql`. Without a cluster it runs in the client.
 //!
 //! ```text
 //! Script ──▶ Session ──▶ statements ──┬─▶ Runner: reads cuts, and computes plans ──▶ Planner ──▶ Finder: files
@@ -11,12 +11,12 @@
 //!
 //! | layer | modules |
 //! |---|---|
-//! | ways in | `inside`, `session`, `stream_rights`, `relay`, `losses` |
+//! | ways in | `inside`, `connection`, `session`, `messages`, `stream_rights`, `losses` |
 //! | what each statement does | `statements`, `idempotency` |
 //! | the stages of a query | `runner`, `planner`, `transaction`, `remote` |
 //! | what sessions share, and what one knows | `shared`, `system`, `context` |
 //! | objects, and computing in this process | `streams`, `local`, `views`, `tables`, `job` |
-//! | rows in and out | `files`, `results` |
+//! | rows in and out | `files`, `client`, `results` |
 //! | the surroundings | `script`, `shares`, `port`, `listener`, `lock` |
 //!
 //! The transaction, the planner and the runner each own their state. A statement is a function of its `Run`, which borrows
@@ -24,6 +24,8 @@
 //!
 //! Planning and writing block the thread, so a server gives each session a thread of its own.
 
+mod client;
+pub mod connection;
 mod context;
 mod files;
 mod idempotency;
@@ -33,9 +35,9 @@ mod listener;
 mod local;
 mod lock;
 pub mod losses;
+mod messages;
 mod planner;
 mod port;
-pub mod relay;
 mod remote;
 mod results;
 mod runner;

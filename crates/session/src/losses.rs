@@ -39,26 +39,15 @@ fn of_deleting(stream: &str, views: &[String]) -> Option<String> {
     })
 }
 
-/// What a statement may delete, if only a node knows the objects that it names.
-pub(crate) fn of_unknown(statement: &Statement) -> Option<String> {
-    match statement {
-        Statement::DropStream { name, cascade: true, .. } => Some(format!(
-            "This deletes the stream '{name}', its events, and all rows of its views."
-        )),
-        Statement::DropView { name, .. } => Some(format!(
-            "This deletes the view '{name}'. No new view can count retired events again."
-        )),
-        _ => None,
-    }
+/// Whether a statement may delete what can't be computed again.
+pub(crate) const fn may_lose(statement: &Statement) -> bool {
+    matches!(statement, Statement::DropStream { cascade: true, .. } | Statement::DropView { .. })
 }
 
 pub(crate) async fn of_statement(
     txn: &mut Transaction,
     statement: &Statement,
 ) -> Result<Option<String>, Error> {
-    if of_unknown(statement).is_some() && txn.check_complete().await.is_err() {
-        return Ok(of_unknown(statement));
-    }
     match statement {
         Statement::DropStream { name, cascade: true, .. } => {
             let (_, directory) = txn.streams().await?;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
-    self, Catalog, Description, Optimizer, SqlError, SqlState, Statement, Unprepared, Work,
+    self, Catalog, Description, Optimizer, SqlError, Statement, Unprepared, Work,
 };
 use cortado_protocol::rights::{Right, Role};
 use cortado_sdk::Error;
@@ -27,19 +27,18 @@ use self::sources::Sources;
 use self::wanted::searched;
 use crate::context::work::not_planned;
 use crate::files::finder::Finder;
-use crate::files::pipes::Pipes;
+use crate::files::machine::Machine;
 use crate::files::{Files, Seen};
 use crate::{Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.
 pub(crate) struct Planner {
-    finder: Arc<dyn Finder>,
-    seen: Seen,
-    pipes: Pipes,
+    pub(crate) machine: Machine,
+    pub(crate) seen: Seen,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
-    is_open_ended: bool,
+    pub(crate) is_open_ended: bool,
 }
 
 /// How the name of a view is looked up.
@@ -53,39 +52,13 @@ pub(crate) enum Lookup {
 
 impl Planner {
     pub(crate) fn new(finder: Arc<dyn Finder>) -> Self {
-        let (seen, pipes, stored_columns, is_open_ended) = Default::default();
-        Self { finder, seen, pipes, stored_columns, is_open_ended }
-    }
-
-    pub(crate) fn finder(&self) -> &dyn Finder {
-        &*self.finder
-    }
-
-    pub(crate) fn set_finder(&mut self, finder: Arc<dyn Finder>) {
-        self.finder = finder;
-    }
-
-    pub(crate) const fn set_open_ended(&mut self) {
-        self.is_open_ended = true;
+        let (seen, stored_columns, is_open_ended) = Default::default();
+        Self { machine: Machine::own(finder), seen, stored_columns, is_open_ended }
     }
 
     /// The columns that statements have met.
     pub(crate) fn known_columns(&self) -> impl Iterator<Item = &String> {
         self.seen.columns.iter().chain(&self.stored_columns)
-    }
-
-    pub(crate) const fn has_seen_files(&self) -> bool {
-        self.seen.has_files
-    }
-
-    /// Whether it keeps a copy of a pipe or of a remote object.
-    pub(crate) fn has_copies(&self) -> bool {
-        !self.pipes.is_empty()
-    }
-
-    /// Makes the next statement download its remote objects again.
-    pub(crate) fn drop_downloads(&mut self) {
-        self.pipes.drop_downloads();
     }
 
     /// Calls `prepare` until the catalog has all that it needs, and begins with the `expected` names. There is no plan for
@@ -102,7 +75,7 @@ impl Planner {
         if !cx.only_binds {
             txn.note_stages();
         }
-        let (options, finder) = (&cx.env.options, Arc::clone(&self.finder));
+        let options = &cx.env.options;
         let mut catalog = Catalog {
             parameters: options.parameters.clone(),
             settings: cx.settings(),
@@ -116,7 +89,7 @@ impl Planner {
             catalog.stored.extend(with.earlier.changed.clone());
         }
         let mut sources = Sources { catalog, ..Sources::default() };
-        let mut files = Files::new(options, cx.env.max_rejects.is_zero(), &*finder);
+        let mut files = Files::new(options, cx.env.max_rejects.is_zero());
         let is_query = !options.detach && matches!(cx.statement(), Some(Statement::Query(_)));
         for name in expected {
             self.look_up(txn, cx, name, lookup, &mut sources).await?;
@@ -138,12 +111,12 @@ impl Planner {
                 }
                 Err(Unprepared::Wrong(error)) => break Err(cx.script.mistake(&error)),
                 Err(Unprepared::NeedsFiles(pattern) | Unprepared::NeedsAllRows(pattern)) => {
-                    check_files(txn, cx)?;
+                    check_files(txn)?;
                     txn.enter_slow_queue().await?;
                     self.seen.has_files = true;
                     let is_sampled = sources.catalog.sampled.contains(&pattern);
                     let depth = if is_sampled { Depth::AllRows } else { cx.depth };
-                    files.add(pattern, depth, &mut self.pipes, &mut sources.catalog).await?;
+                    files.add(pattern, depth, &mut self.machine, &mut sources.catalog).await?;
                 }
                 Err(Unprepared::NeedsTable(name, error)) => {
                     if !self.look_up(txn, cx, &name, lookup, &mut sources).await? {
@@ -205,14 +178,8 @@ impl Planner {
 }
 
 /// Checks that a statement can read files.
-fn check_files(txn: &Transaction, cx: StatementContext<'_>) -> Result<(), Error> {
+fn check_files(txn: &Transaction) -> Result<(), Error> {
     let caller = txn.principal().caller;
-    if cx.env.is_relayed {
-        return Err(Error::coded(
-            SqlState::UNSUPPORTED,
-            "this statement needs a grant or creates in a schema, so a node runs it, and can't read the files of this machine; INSERT them into a table of your own first, or use psql's \\copy",
-        ));
-    }
     if caller.role == Role::Member {
         caller.may(Right::Submit)?;
     }

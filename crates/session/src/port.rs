@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::frame::Channel;
 use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::publisher::Outcome;
@@ -52,11 +51,6 @@ pub trait Port: Requests {
         _payload: Bytes,
     ) -> Reply<'_, Outcome> {
         Box::pin(async { Err(Error::bad_input("this session can't change streams")) })
-    }
-
-    /// Begins a session at a node.
-    fn open_session(&self) -> Reply<'_, Box<dyn Channel>> {
-        Box::pin(async { Err(Error::forbidden("this session can't use schemas or grants")) })
     }
 
     /// Whether a user can continue the jobs that the session leaves.

@@ -21,11 +21,11 @@ use cortado_protocol::part::PartId;
 use cortado_protocol::view::Snapshot;
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
+use futures_util::TryFutureExt;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use self::catalog::{CatalogClient, unknown_outcome};
-use crate::files::staging::Staging;
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
@@ -36,6 +36,9 @@ use crate::views::named::OpenView;
 
 /// How long a statement waits for a snapshot that it may not need.
 const GUESS_TIME: Duration = Duration::from_secs(1);
+
+/// How long a request for the state of a job waits for news.
+const STATUS_WAIT: Duration = Duration::from_millis(500);
 
 /// A cluster, and what the present statement knows of it.
 pub(crate) struct Remote {
@@ -51,13 +54,15 @@ pub(crate) struct Remote {
     submission: Option<JoinHandle<Result<JobStatus, Error>>>,
     /// The job that is submitted, and has not ended.
     running: Option<JobId>,
+    /// A job that a lost session has begun for the present statement.
+    pub(crate) adopted: Option<JobId>,
 }
 
 impl Remote {
     pub(crate) fn new(port: Arc<dyn Port>, shared: Arc<Shared>, temporary: PathBuf) -> Self {
         let catalog = CatalogClient::new(Arc::clone(&port), Arc::clone(&shared));
-        let (terms, names, submission, running) = Default::default();
-        Self { port, temporary, catalog, shared, terms, names, submission, running }
+        let (terms, names, submission, running, adopted) = Default::default();
+        Self { port, temporary, catalog, shared, terms, names, submission, running, adopted }
     }
 
     /// The same cluster, for another transaction.
@@ -153,7 +158,13 @@ impl Remote {
             return self.query(job, keeps, is_profiled, listener).await;
         }
         let spec = self.start(job, purpose, listener).await?;
-        let ended = self.port.wait(&spec, &job.root, listener).await;
+        let ended = match &job.client {
+            Some(client) => {
+                let status = requests::await_done(&*self.port, spec.job, STATUS_WAIT, &());
+                client.wait(&spec, &job.root).and_then(|()| status).await
+            }
+            None => self.port.wait(&spec, &job.root, listener).await,
+        };
         let status = self.settle(job, ended, listener).await?;
         let fetched = fetching::fetch(&self.port, &status, &self.temporary).await;
         let done = self.settle(job, fetched, listener).await?;
@@ -171,21 +182,37 @@ impl Remote {
         let spec = Arc::new(match purpose {
             Purpose::Query | Purpose::Transient { .. } => match job.prepared.plan.write() {
                 Some(write) => self.submit_write(job, write.writer.job()).await?,
-                None => self.submit(job, terms::new_job_id()).await?,
+                None => match self.adopt(job).await? {
+                    Some(spec) => spec,
+                    None => self.submit(job, terms::new_job_id()).await?,
+                },
             },
             Purpose::Create => self.submit_head(job).await?,
             Purpose::Insert { version } => {
                 self.submit_write(job, new_load_id(version, false)).await?
             }
         });
-        if !job.is_veiled {
+        if !job.is_veiled && self.adopted != Some(spec.job) {
             listener.tell(Event::Submitted(spec.job));
         }
         if !job.prepared.plan.tables().is_empty() {
-            let sent = self.port.upload(&spec, &job.root, listener).await;
+            let sent = match &job.client {
+                Some(client) => client.upload(&spec, &job.root).await,
+                None => self.port.upload(&spec, &job.root, listener).await,
+            };
             self.settle(job, sent, listener).await?;
         }
         Ok(spec)
+    }
+
+    /// Goes on with the adopted job, if that is the caller's own, and the same as this one.
+    async fn adopt(&mut self, job: &Job) -> Result<Option<JobSpec>, Error> {
+        let Some(id) = self.adopted.filter(|_| !job.is_veiled) else { return Ok(None) };
+        let owner = self.port.caller().name.clone();
+        let spec = JobSpec { owner, ..job.spec(id, self.terms().await?.slots) };
+        let is_same = requests::spec(&*self.port, id).await.is_ok_and(|begun| begun == spec);
+        self.running = is_same.then_some(id);
+        Ok(is_same.then_some(spec))
     }
 
     async fn submit(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
@@ -226,8 +253,9 @@ impl Remote {
                 self.check_not_overtaken(id).await?;
             }
             (Err(Error::Unreachable(_)), Some(id)) => {
-                job.staging.iter().filter(|_| self.port.can_resume()).for_each(Staging::keep);
-                listener.tell(Event::Left { job: id, data: &job.root });
+                if job.staging.is_none() {
+                    listener.tell(Event::Left { job: id, data: &job.root });
+                }
             }
             // The first error says more than a failed cancellation, after which the job expires.
             (Err(_), _) => drop(self.cancel().await),

@@ -28,6 +28,7 @@ use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 
 use self::ready::Ready;
+use crate::client::Client;
 use crate::context::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::job::Done;
 use crate::planner::sources::{Sources, ViewRows};
@@ -94,6 +95,11 @@ impl Runner {
 
     pub(crate) const fn planner(&mut self) -> &mut Planner {
         &mut self.planner
+    }
+
+    /// The client of a session in a node, unless that serves HTTP or the PostgreSQL port.
+    pub(crate) const fn client(&self) -> Option<&Arc<Client>> {
+        self.planner.machine.client()
     }
 
     pub(crate) const fn keep_results(&mut self, keeps: bool) {

@@ -4,8 +4,8 @@
 
 mod block;
 mod groups;
-mod relayed;
 mod services;
+mod serving;
 mod transactions;
 
 use std::future::pending;
@@ -24,8 +24,8 @@ use self::block::Block;
 use crate::context::{Cursor, Environment, StatementContext};
 use crate::files::Options;
 use crate::files::finder::{Finder, OwnFiles};
+use crate::files::machine::Machine;
 use crate::listener::{Event, Listener};
-use crate::relay::Relay;
 use crate::remote::Remote;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
@@ -39,8 +39,8 @@ pub struct Session {
     runner: Runner,
     /// What has followed `BEGIN`.
     block: Option<Block>,
-    /// The session at a node, while that has the transaction or temporary tables.
-    relay: Option<Relay>,
+    /// Whether [`Session::prefer`] was called.
+    has_preferences: bool,
 }
 
 /// A statement as the caller has given it. Unlike its context, this does not borrow the session.
@@ -84,13 +84,19 @@ impl Session {
 
     fn on(txn: Transaction, finder: Arc<dyn Finder>, options: Options) -> Self {
         let env = Environment { options, ..Environment::default() };
-        Self { env, txn, runner: Runner::new(Planner::new(finder)), block: None, relay: None }
+        Self {
+            env,
+            txn,
+            runner: Runner::new(Planner::new(finder)),
+            block: None,
+            has_preferences: false,
+        }
     }
 
     /// Gives the session another way to its files.
     #[must_use]
     pub fn finding(mut self, finder: Arc<dyn Finder>) -> Self {
-        self.runner.planner().set_finder(finder);
+        self.runner.planner().machine = Machine::own(finder);
         self
     }
 
@@ -105,13 +111,6 @@ impl Session {
     #[must_use]
     pub const fn rejecting(mut self, most: MaxRejects) -> Self {
         self.env.max_rejects = most;
-        self
-    }
-
-    /// Makes an option that applies to none of a script's files a warning instead of an error, as for a prompt.
-    #[must_use]
-    pub fn open_ended(mut self) -> Self {
-        self.runner.planner().set_open_ended();
         self
     }
 
@@ -159,7 +158,7 @@ impl Session {
     /// Whether a statement has named files, or the options say how to read files.
     pub fn concerns_files(&mut self) -> bool {
         let Options { types, read, .. } = &self.env.options;
-        self.runner.planner().has_seen_files() || !types.is_empty() || !read.is_empty()
+        self.runner.planner().seen.has_files || !types.is_empty() || !read.is_empty()
     }
 
     /// Sets the values of `$1`, `$2` and so on.
@@ -196,7 +195,7 @@ impl Session {
             let message = "--detach needs a cluster: name its profile with --cluster";
             return Err(Error::bad_input(message.to_owned()));
         }
-        self.runner.planner().drop_downloads();
+        self.runner.planner().machine.drop_downloads();
         // Nobody is left to begin a detached job again.
         let depth = if self.env.options.detach { Depth::AllRows } else { Depth::Sample };
         let (owner, shared) = (self.txn.me(), Arc::clone(self.txn.shared()));
@@ -205,23 +204,15 @@ impl Session {
         let _listed =
             self.txn.cluster().map(|remote| shared.running.add(remote.catalog.session, listed));
         let call = Call { script, at, listener, depth };
-        let mut answer = match self.is_at_node() {
-            true => Box::pin(self.relay(call)).await,
-            false => self.transact_in_time(call, cancelled).await,
-        };
-        match &mut answer {
-            Err(error) if error.code() == SqlState::NEEDS_NODE && !self.txn.is_trusted() => {
-                listener.tell(Event::Again);
-                answer = Box::pin(self.move_to_node(call)).await;
-            }
-            Ok(Answer::Rows(rows) | Answer::Copy { rows, .. }) if self.txn.is_veiled() => {
-                (rows.job, rows.receipt) = (None, None);
-            }
-            _ => {}
+        let mut answer = self.transact_in_time(call, cancelled).await;
+        if let Ok(Answer::Rows(rows) | Answer::Copy { rows, .. }) = &mut answer
+            && self.txn.is_veiled()
+        {
+            (rows.job, rows.receipt) = (None, None);
         }
         let answer = answer.map_err(|error| self.txn.censored(error));
         self.env.input = None;
-        self.runner.planner().drop_downloads();
+        self.runner.planner().machine.drop_downloads();
         self.txn.end_statement();
         answer
     }

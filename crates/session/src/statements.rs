@@ -229,16 +229,6 @@ async fn dispatch(run: &mut Run<'_>) -> Result<Answer, Error> {
             apart(|| relocate(run, *kind, name, *if_exists, to)).await
         }
 
-        Statement::ShowTables
-        | Statement::ShowStreams
-        | Statement::ShowViews
-        | Statement::ShowMaterializedViews
-        | Statement::ShowSnapshots
-        | Statement::ShowGrants
-            if let Err(partial) = run.txn.check_complete().await =>
-        {
-            Err(partial)
-        }
         Statement::ShowGrants => apart(|| show_grants(run)).await,
         Statement::Show(name) => show_variables(run, *name),
         Statement::ShowCreate(shown, name) => apart(|| show_create(run, *shown, name)).await,

@@ -48,8 +48,6 @@ impl SqlState {
     pub const SERIALIZATION: Self = Self(*b"40001");
     pub const INVALID_STATEMENT: Self = Self(*b"42000");
     pub const FORBIDDEN: Self = Self(*b"42501");
-    /// Only a session of a node can run the statement. No PostgreSQL has this code.
-    pub const NEEDS_NODE: Self = Self(*b"425C1");
     pub const SYNTAX: Self = Self(*b"42601");
     pub const DUPLICATE_COLUMN: Self = Self(*b"42701");
     pub const AMBIGUOUS_COLUMN: Self = Self(*b"42702");

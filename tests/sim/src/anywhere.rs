@@ -37,7 +37,7 @@ pub(crate) async fn run(
         let inside = Inside::new(connection, caller.clone()).with_patience(Duration::from_secs(2));
         let subject = (caller.name == "portal").then(|| "acme".to_owned());
         let mut session = Session::new(
-            Arc::new(SessionPort::new(inside.for_session())),
+            Arc::new(SessionPort::new(inside.for_session(None))),
             Arc::new(OwnFiles),
             Arc::clone(&caches[seat]),
             Options::default(),

@@ -4,16 +4,19 @@ use std::collections::BTreeSet;
 
 use crate::modules::Tree;
 
-/// The modules of the session's root, the lowest first, as in the documentation of that root.
-const LAYERS: &str = "lock listener port shares script results files job tables views local streams context system \
-                      shared remote transaction planner runner idempotency statements losses relay stream_rights session \
-                      inside lib";
+/// The documentation of the session's root, whose table has a row for each layer, the highest first.
+const ROOT: &str = include_str!("../../../crates/session/src/lib.rs");
 
 /// Lists the imports of a higher module by a lower one, and the modules without a place.
 pub(crate) fn wrong(tree: &Tree, imports: &[BTreeSet<usize>]) -> Vec<String> {
+    let rows = ROOT.lines().filter(|line| line.starts_with("//! |"));
+    let mut layers = Vec::from_iter(
+        ["lib"].into_iter().chain(rows.flat_map(|row| row.split('`').skip(1).step_by(2))),
+    );
+    layers.reverse();
     let layer = |file: usize| {
         let name = tree.name(file);
-        LAYERS.split(' ').position(|layer| name.split(['/', '.']).next() == Some(layer))
+        layers.iter().position(|layer| name.split(['/', '.']).next() == Some(layer))
     };
     let mut wrong = Vec::new();
     for (file, imported) in imports.iter().enumerate() {

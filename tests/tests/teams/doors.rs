@@ -213,7 +213,7 @@ fn a_revocation_holds_for_the_next_statement_at_each_node() {
 }
 
 #[test]
-fn a_transaction_of_the_command_moves_to_a_node_as_a_whole() {
+fn the_command_uses_grants_in_transactions_and_beside_its_files() {
     let cluster = Cluster::up(1);
     let (gateway, finance) = (Who::gateway(&cluster), Who::new(&cluster, "finance", "client"));
     gateway.sql("GRANT USAGE ON SCHEMA billing TO finance; GRANT SELECT, UPDATE ON billing.prices TO finance");
@@ -235,11 +235,30 @@ fn a_transaction_of_the_command_moves_to_a_node_as_a_whole() {
     let long =
         "SELECT n, repeat('x', 100) FROM generate_series(1, 5000) g(n), billing.prices ORDER BY n";
     assert_eq!(finance.ask(Door::Command, long), finance.ask(Door::Http, long));
-    finance.refused(
-        Door::Command,
-        "FROM billing.prices, 'prices.csv'",
-        "can't read the files of this machine",
+
+    let file = cluster.path("prices.csv");
+    std::fs::write(&file, "subject,cents\nacme,10\nnew,20\n").unwrap();
+    let with_file = |sql: &str| sql.replace("FILE", &format!("'{}'", file.display()));
+    let joined = with_file(
+        "SELECT sum(own.cents * f.cents) FROM billing.prices own JOIN FILE f USING (subject)",
     );
+    assert_eq!(finance.ask(Door::Command, &joined).unwrap(), "30");
+    let insert = with_file("INSERT INTO billing.prices FROM FILE ON CONFLICT DO NOTHING");
+    finance.refused(Door::Command, &insert, "permission denied");
+    gateway
+        .sql("GRANT INSERT ON billing.prices TO finance; GRANT SELECT ON billing.bills TO finance");
+    finance.refused(Door::Command, &insert, "a table of another owner");
+    gateway.ask(Door::Command, &insert).unwrap();
+    assert_eq!(finance.sql("SELECT count(*), sum(cents) FROM billing.prices"), "3,27");
+
+    // The job of such a statement would show the rows behind the view.
+    let hidden = "rows that you may not read";
+    finance.refused(Door::Command, &with_file("FROM billing.bills, FILE"), hidden);
+    finance.command(&["sql", "FROM billing.bills", "--detach"]).run().exits(2, &[hidden]);
+    std::fs::write(cluster.path("bills.sql"), "COPY (FROM billing.bills) TO 'bills.csv'").unwrap();
+    let [plan, data, out] =
+        ["bills.sql", "", "out"].map(|name| cluster.path(name).display().to_string());
+    finance.command(&["run", &plan, "--data", &data, "--out", &out]).run().exits(2, &[hidden]);
 }
 
 #[test]
@@ -252,7 +271,7 @@ fn a_script_that_is_too_long_for_a_node_is_refused_with_its_limit() {
     let insert = format!("INSERT INTO billing.prices VALUES {}('y', 1);", rows.repeat(10 << 10));
     std::fs::write(&file, insert.repeat(2)).unwrap();
     let said = finance.command(&["sql", "-f", file.to_str().unwrap()]).run();
-    assert!(said.stderr.contains("at most 20 MiB of a script"), "{}", said.stderr);
+    assert!(said.stderr.contains("a script has at most 20 MiB"), "{}", said.stderr);
     assert_eq!(finance.sql(prices), before);
 }
 

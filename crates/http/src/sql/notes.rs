@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use cortado_engine::Receipt;
 use cortado_session::{Event, Listener, Observer, Progress, lock};
 
 use super::outcome::{Remarks, SqlCut};
@@ -32,9 +33,6 @@ impl Observer for Notes {
 impl Listener for Notes {
     fn tell(&self, event: Event<'_>) {
         let mut remarks = lock(&self.remarks);
-        if let Event::Submitted(job) | Event::Loaded { job, .. } = event {
-            remarks.job = Some(job.to_string());
-        }
         match event {
             Event::Note(note) => remarks.notes.push(note.to_owned()),
             Event::Warning(warning) => remarks.warnings.push(warning.to_owned()),
@@ -45,19 +43,22 @@ impl Listener for Notes {
                 remarks.cuts.clear();
                 (remarks.job, remarks.receipt, remarks.rejected_rows) = (None, None, rejected);
             }
-            Event::Done { receipt, .. } | Event::Loaded { receipt, .. } => {
-                remarks.receipt = Some(receipt.sentence());
-                remarks.rejected_rows +=
-                    receipt.tables.iter().map(|table| table.rows_rejected).sum::<u64>();
+            Event::Submitted(job) => remarks.job = Some(job.to_string()),
+            Event::Done { receipt, .. } => add_receipt(&mut remarks, receipt),
+            Event::Loaded { job, receipt } => {
+                remarks.job = Some(job.to_string());
+                add_receipt(&mut remarks, receipt);
             }
             Event::Cut { stream, cut, batches } => {
                 let (stream, cut) = (stream.to_owned(), cut.to_owned());
                 remarks.cuts.push(SqlCut { stream, cut, batches });
             }
-            Event::Submitted(_)
-            | Event::Read { .. }
-            | Event::Filling { .. }
-            | Event::Left { .. } => {}
+            Event::Read { .. } | Event::Filling { .. } | Event::Left { .. } => {}
         }
     }
+}
+
+fn add_receipt(remarks: &mut Remarks, receipt: &Receipt) {
+    remarks.receipt = Some(receipt.sentence());
+    remarks.rejected_rows += receipt.tables.iter().map(|table| table.rows_rejected).sum::<u64>();
 }

@@ -13,6 +13,7 @@ use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
 use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
+use cortado_session::connection::Client;
 use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{
     Allowance, FileCharge, Observer, Options, Port, Reply, Requests, Script, Session, lock,
@@ -48,19 +49,31 @@ struct SessionPort {
     hold: Mutex<Option<(Hold, TempDir)>>,
 }
 
-/// A session in a caller's name, whose paths begin in one dataset or in all.
+/// Where the paths of a session begin.
+pub(crate) enum Paths {
+    /// In one dataset of the caller, or in all.
+    Datasets(Option<String>),
+    /// On the machine of its client.
+    Client(Arc<Client>),
+}
+
+/// A session in a caller's name.
 pub(crate) fn session_of(
     site: &Site,
     caller: &Caller,
-    dataset: Option<String>,
+    paths: Paths,
     permit: &Arc<RequestPermit>,
     options: Options,
 ) -> Result<Session, SqlProblem> {
+    let (dataset, client) = match paths {
+        Paths::Datasets(dataset) => (dataset, None),
+        Paths::Client(client) => (None, Some(client)),
+    };
     let (datasets, folder) = (site.datasets()?, abandoned::folder(site.data()?));
     let queried = Arc::new(Queried::new(Arc::clone(&datasets), caller.clone(), dataset));
     let options = Options { data: queried.folder()?, temporary: folder.clone(), ..options };
     let port = SessionPort {
-        inside: site.inside()?.acting_as(caller.clone()).for_session(),
+        inside: site.inside()?.acting_as(caller.clone()).for_session(client.clone()),
         datasets,
         queried: Arc::clone(&queried),
         permit: Arc::clone(permit),
@@ -68,7 +81,10 @@ pub(crate) fn session_of(
         folder,
         hold: Mutex::default(),
     };
-    Ok(Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options)
+    let session = Session::new(Arc::new(port), queried, Arc::clone(&site.shared), options);
+    Ok(client
+        .into_iter()
+        .fold(session, Session::serving)
         .for_subject(permit.account.subject.clone()))
 }
 
@@ -176,6 +192,10 @@ impl Port for SessionPort {
         Box::pin(
             async move { Ok(cortado_sdk::publisher::Port::send(&port, header, payload).await?) },
         )
+    }
+
+    fn can_resume(&self) -> bool {
+        self.inside.can_resume()
     }
 
     fn enter_slow_queue(&self) -> Reply<'_, ()> {

@@ -21,7 +21,7 @@ use super::notes::Notes;
 use super::outcome::Outcome;
 use super::permits::RequestPermit;
 use super::pipe::{PIECE_BYTES, Pipe};
-use super::port::session_of;
+use super::port::{Paths, session_of};
 use super::request::Choices;
 use crate::answer::Refused;
 use crate::request_id::Routine;
@@ -80,11 +80,12 @@ impl Running {
         script.check_closed()?;
         let folder = abandoned::folder(self.site.data()?);
         let dataset = self.choices.dataset.clone();
-        let mut session = session_of(&self.site, &self.caller, dataset, &self.permit, options)?
-            .keeping(self.choices.keep.unwrap_or(true))
-            .without_receipts()
-            .rejecting(self.max_rejects)
-            .idempotent(self.idempotency_key.clone());
+        let mut session =
+            session_of(&self.site, &self.caller, Paths::Datasets(dataset), &self.permit, options)?
+                .keeping(self.choices.keep.unwrap_or(true))
+                .without_receipts()
+                .rejecting(self.max_rejects)
+                .idempotent(self.idempotency_key.clone());
         let (notes, mut answer) = (Notes::default(), Answer::Unchanged);
         for at in 0..script.statements().len() {
             notes.begin_statement();

@@ -22,10 +22,6 @@ pub(crate) struct Pipes {
 }
 
 impl Pipes {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.pipes.is_empty() && self.downloads.is_empty()
-    }
-
     /// The absolute path of a pipe's copy. The first call reads the pipe to its end.
     pub(crate) async fn copy(&mut self, pipe: PathBuf, temporary: &Path) -> Result<String, Error> {
         if !self.pipes.contains_key(&pipe) {

@@ -18,6 +18,9 @@ use crate::results::rows::Rows;
 use crate::results::temporary;
 use crate::results::temporary::Charge;
 
+/// The name under which the user's files appear beside the rows of views.
+pub(crate) const FILES: &str = "files";
+
 /// A temporary folder with the files of a job. It vanishes with its last clone.
 #[derive(Clone, Debug)]
 pub struct Staging {
@@ -35,13 +38,28 @@ impl Staging {
         })
     }
 
+    /// A folder with these files of rows, in which the user's folder appears as [`FILES`].
+    pub(crate) async fn of(
+        within: &Path,
+        files: Option<&Path>,
+        views: Vec<(String, Rows)>,
+        port: Option<Arc<dyn Port>>,
+    ) -> Result<Self, Error> {
+        let staging = Self::new(within)?;
+        files.map_or(Ok(()), |folder| staging.link(FILES, folder))?;
+        for (name, rows) in views {
+            staging.write(&name, rows, port.clone()).await?;
+        }
+        Ok(staging)
+    }
+
     /// Leaves the folder on the disk, so that its job can be resumed.
     pub fn keep(&self) {
         lock(&self.folder).0.disable_cleanup(true);
     }
 
     /// Writes the file that [`table`] describes, if the port has room for it.
-    pub(crate) async fn write(
+    async fn write(
         &self,
         name: &str,
         rows: Rows,
@@ -62,7 +80,7 @@ impl Staging {
     }
 
     /// Makes another folder appear in this one, because a job names all its files from one folder.
-    pub(crate) fn link(&self, name: &str, folder: &Path) -> Result<(), Error> {
+    fn link(&self, name: &str, folder: &Path) -> Result<(), Error> {
         let target = folder.canonicalize().map_err(|source| Error::io("read", folder, source))?;
         std::os::unix::fs::symlink(target, self.path.join(name))
             .map_err(temporary::failed(&self.path))

@@ -21,7 +21,6 @@ pub(super) async fn add_changes(
             .denied("table cortado_changes, which only admins and readers have", Privileges::SELECT)
             .into());
     }
-    txn.check_trusted()?;
     let notes = if cx.only_binds { Vec::new() } else { txn.waiting_notes().await? };
     let Packed { table, blocks } = changes_of(&notes).pack(&txn.me())?;
     txn.keep_private(blocks);

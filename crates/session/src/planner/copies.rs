@@ -85,9 +85,6 @@ async fn table_of_keeper(
     };
     let found = txn.named(name).await;
     outer.into_iter().for_each(|outer| txn.act_as_before(outer));
-    if found.as_ref().is_ok_and(Option::is_none) {
-        txn.check_complete().await?;
-    }
     match found?.filter(|object| object.exists && object.kind == ObjectKind::Table) {
         Some(object) => Ok(Some(txn.table(object.id, &Keys::NONE).await?.stored())),
         None => Ok(None),

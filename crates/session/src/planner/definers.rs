@@ -54,7 +54,7 @@ pub(super) async fn add_query(
         query.is_barrier = !is_own || definer.caller.role == Role::Admin && !access.is_admin();
         let hides = query.is_barrier || sources.hides(key);
         if hides {
-            txn.check_trusted()?;
+            txn.check_named()?;
             txn.hide_rows();
         }
         let mut own = BTreeMap::new();

@@ -8,7 +8,7 @@ use cortado_engine::sql::{
     AtSnapshot, CHANGED_BY, INPUT, LETTERS_OF, SqlState, StoredColumn, StreamCut, StreamTable,
     TEMPORARY,
 };
-use cortado_protocol::catalog::{Keys, NameId, ObjectKind, schema_of};
+use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
@@ -194,7 +194,7 @@ pub(crate) async fn add_cached(
     let (caller, target) = (port.caller(), view.target());
     let needs_rights = sources.delegated.contains_key(key)
         || !caller.sees(target.keeper)
-        || caller.role == Role::Client && (txn.is_trusted() || schema_of(target.name).is_some());
+        || caller.role == Role::Client;
     if needs_rights {
         let is_found = |found: Relation| matches!(found, Relation::View(found) if found.name_id() == view.name_id());
         if pinned.is_none() && !txn.relation(name).await?.is_some_and(is_found) {

@@ -27,7 +27,6 @@ pub(super) async fn add_member(
         at.name.strip_prefix(EVENTS_OF).map_or((at.name, false), |name| (name, true));
     let at = AtSnapshot { name: name.strip_prefix(PUBLIC).unwrap_or(name), ..at };
     let Some(listed) = txn.snapshot_named(at.snapshot).await? else {
-        txn.check_complete().await?;
         return Err(no_such_snapshot(at.snapshot));
     };
     let (access, hides) = (txn.access().await?, sources.hides(key));

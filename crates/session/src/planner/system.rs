@@ -127,7 +127,6 @@ impl Planner {
         if let Some(known) = &sources.known {
             return Ok(Arc::clone(known));
         }
-        txn.check_complete().await?;
         let (access, path) = (txn.access().await?, searched(txn, cx).await?);
         let is_dump = cx.env.variables.get("row_security") == "off" && !cx.only_binds;
         let (caller, viewer) = (access.caller().clone(), Viewer::new(&access, path, is_dump));

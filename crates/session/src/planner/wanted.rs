@@ -42,7 +42,7 @@ pub(super) async fn may_query_events(
     let access = txn.access().await?;
     match access.caller().role {
         Role::Reader if access.granted(stream).is_empty() => Ok(false),
-        Role::Reader => txn.check_trusted().map(|()| true),
+        Role::Reader => txn.check_named().map(|()| true),
         _ => Ok(true),
     }
 }

@@ -18,6 +18,10 @@ const LOCKS: usize = 8;
 pub(crate) struct AdvisoryLocks(BTreeMap<u64, (u64, JoinSet<()>, Option<CatalogClient>)>);
 
 impl AdvisoryLocks {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns whether it has got the lock. Each name has its own keys, and a session without a cluster has no rival.
     pub(crate) async fn lock(
         &mut self,

@@ -1,20 +1,16 @@
 //! Runs a query on the nodes without a job log. If its coordinator is lost, the query begins again under a new id.
 
-use std::time::Duration;
-
 use cortado_protocol::JobId;
 use cortado_sdk::Error;
 use cortado_sdk::requests::await_done;
 
-use super::{Remote, fetching};
+use super::{Remote, STATUS_WAIT, fetching};
 use crate::job::{Done, Job};
 use crate::listener::{Event, Listener};
 use crate::terms;
 
 /// A query that loses its coordinator so often may be what ends those nodes.
 const ATTEMPTS: usize = 5;
-/// How long a request for the state waits for the end.
-const STATUS_WAIT: Duration = Duration::from_millis(500);
 
 impl Remote {
     pub(super) async fn query(

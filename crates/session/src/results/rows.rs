@@ -8,6 +8,7 @@ use cortado_engine::csv::ResultRow;
 use cortado_engine::{Chunk, ColumnType, Receipt, ResultChunks, Type, TypedRows};
 use cortado_protocol::JobId;
 use cortado_sdk::Error;
+use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
 use super::csv;
@@ -36,6 +37,23 @@ pub struct Rows {
     pub(crate) content: Content,
 }
 
+/// All of [`Rows`] but the rows.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RowsHead {
+    columns: Vec<(String, Type)>,
+    count: u64,
+    job: Option<JobId>,
+    receipt: Option<Box<Receipt>>,
+    digits: std::collections::BTreeMap<usize, u8>,
+}
+
+impl RowsHead {
+    pub(crate) fn with(self, csv: Csv) -> Rows {
+        let Self { columns, count, job, receipt, digits } = self;
+        Rows { columns, count, job, receipt, digits, content: Content::Csv(csv) }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) enum Content {
     /// The few rows of a look-up, as its operators have made them.
@@ -50,6 +68,12 @@ pub fn type_name(ty: Type) -> String {
 }
 
 impl Rows {
+    pub(crate) fn head(&self) -> RowsHead {
+        let (columns, receipt, digits) =
+            (self.columns.clone(), self.receipt.clone(), self.digits.clone());
+        RowsHead { columns, count: self.count, job: self.job, receipt, digits }
+    }
+
     /// Rows that no job has computed. Many go to a file in `folder`.
     ///
     /// # Errors

@@ -45,7 +45,7 @@ impl Run<'_> {
         }
         let job = match purpose {
             Purpose::Transient { .. } => Job::without_files(copy_views(self, ready).await?),
-            _ => self.job_of(ready).await?,
+            _ => self.job_of(ready, false).await?,
         };
         Ok((job.prepared.clone(), run_job(self, job, purpose).await?))
     }
@@ -91,14 +91,15 @@ async fn in_place(run: &mut Run<'_>, ready: &Ready, keeps: bool) -> Result<Optio
     let (Ready { prepared, sources, pages, .. }, Some(port)) = (ready, run.txn.port()) else {
         return Ok(None);
     };
-    let (own, private_bytes) =
-        (run.txn.own_blocks(&prepared.plan), run.txn.private_bytes(&prepared.plan));
     let writes = prepared.plan.write().is_some();
+    let needs_nodes = sources.needs_job()
+        || sources.are_views_hosted()
+        || writes && run.cx.env.options.detach && !run.cx.is_aside
+        || !sources.has_only_views() && (port.caller().name.is_empty() || port.prefers_nodes());
+    let gather = || (run.txn.own_blocks(&prepared.plan), run.txn.private_bytes(&prepared.plan));
+    let (own, private_bytes) = (!needs_nodes).then(gather).unwrap_or_default();
     let facts = Facts {
-        needs_nodes: sources.needs_job()
-            || sources.are_views_hosted()
-            || writes && run.cx.env.options.detach && !run.cx.is_aside
-            || !sources.has_only_views() && (port.caller().name.is_empty() || port.prefers_nodes()),
+        needs_nodes,
         has_rows: !pages.is_empty() || sources.has_private,
         has_changes: writes || !own.is_empty(),
         view_bytes: pages.values().map(|view| view.bytes).sum(),

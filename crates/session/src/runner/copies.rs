@@ -2,6 +2,7 @@
 //! transaction's lease. A job uploads the rows like files.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,30 +14,33 @@ use cortado_protocol::part::{Part, PartKind};
 use cortado_sdk::{Error, blocking};
 
 use super::ready::Ready;
+use crate::client::Question;
 use crate::context::work::{PLAN, all_of, columns_of, prepare_again, unrounded};
+use crate::files::finder::OwnFiles;
+use crate::files::machine::Machine;
 use crate::files::scratch::TemporaryFiles;
 use crate::files::staging;
-use crate::files::staging::Staging;
+use crate::files::staging::{FILES, Staging};
 use crate::job::Job;
 use crate::planner::sources::Sources;
 use crate::tables::Table;
 use crate::views::pages::Pages;
 use crate::{Run, local};
 
-/// The name under which the user's files appear beside the rows of views.
-const FILES: &str = "files";
-
 impl Run<'_> {
-    /// A job that uploads its files, and the rows of its views.
-    pub(crate) async fn job_of(&mut self, ready: Ready) -> Result<Job, Error> {
+    /// A job that uploads its files, and the rows of its views. A client gets these rows if it has the files, or if it
+    /// `submits` the job itself.
+    pub(crate) async fn job_of(&mut self, ready: Ready, submits: bool) -> Result<Job, Error> {
         let Ready { prepared, work, sources: Sources { mut catalog, root, .. }, pages } = ready;
-        let Some(port) = self.txn.port().filter(|_| !pages.is_empty()) else {
-            return Job::new(prepared, root, self.runner.planner.finder()).await;
-        };
-        let staging = Staging::new(self.cx.folder())?;
-        if !catalog.files.is_empty() {
-            staging.link(FILES, &root)?;
+        let files = (!catalog.files.is_empty()).then_some(&root);
+        let client = self.runner.client().filter(|_| files.is_some() || submits).cloned();
+        if client.is_some() {
+            self.txn.check_own_job()?;
         }
+        let Some(port) = self.txn.port().filter(|_| !pages.is_empty()) else {
+            return Job::new(prepared, root, &self.runner.planner.machine).await;
+        };
+        let mut views = Vec::new();
         for table in catalog.files.values_mut() {
             table.pattern = format!("{FILES}/{}", table.pattern);
         }
@@ -47,14 +51,30 @@ impl Run<'_> {
             let rows = task.run(Arc::clone(&port), &self.cx.env.options).await?.into_rows(columns);
             let (key, file) = (key_of(&view), format!("view-{number}.ndjson"));
             let table = FileTable { rows: rows.count, ..staging::table(&file, &rows.columns) };
-            staging.write(&file, rows, Some(Arc::clone(&port))).await?;
+            views.push((file, rows));
             catalog.files.insert(key.clone(), table);
             catalog.views.entry(view).and_modify(|table| table.file = Some(key));
         }
         // It is a job over files now.
         catalog.optimizer = Optimizer::V1;
         let prepared = prepare_again(self.cx, prepared.plan.name(), &work, &catalog)?;
-        let job = Job::new(prepared, staging.path.clone(), self.runner.planner.finder()).await?;
+        let machine = &self.runner.planner.machine;
+        if let Some(client) = client {
+            let heads = views.iter().map(|(name, rows)| (name.clone(), rows.head())).collect();
+            let question = Question::Stage { files: files.map(Into::into), views: heads };
+            let rows = views.into_iter().map(|(_, rows)| rows).collect();
+            return Job::new(
+                prepared,
+                client.ask::<OsString>(question, rows).await?.into(),
+                machine,
+            )
+            .await;
+        }
+        let staging =
+            Staging::of(self.cx.folder(), files.map(|root| &**root), views, Some(port)).await?;
+        let own = Machine::own(Arc::new(OwnFiles));
+        let machine = if machine.client().is_some() { &own } else { machine };
+        let job = Job::new(prepared, staging.path.clone(), machine).await?;
         Ok(Job { staging: Some(staging), ..job })
     }
 }

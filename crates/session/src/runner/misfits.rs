@@ -78,9 +78,7 @@ impl Run<'_> {
         let prepared = prepare_again(self.cx, PLAN, &work, &catalog)?;
         let (result, purpose) =
             (columns_of(&prepared), purpose_of(self.txn, &prepared.plan, false, false));
-        let job =
-            Job::new(prepared, self.cx.env.options.data.clone(), self.runner.planner.finder())
-                .await?;
+        let job = Job::without_files(prepared);
         let rows = run_job(&mut self.aside(), job, purpose).await?.into_rows(result);
         let counts = rows.values(1)?.into_iter().flatten().map(|count| count?.parse().ok());
         counts.collect::<Option<_>>().ok_or_else(Error::unexpected)

@@ -84,11 +84,6 @@ impl Block {
         }
     }
 
-    /// What stands in for a block that a node runs.
-    pub(super) fn elsewhere(variables: Variables, has_failed: bool) -> Self {
-        Self { has_failed, variables, ..Self::default() }
-    }
-
     /// Takes the savepoints that its statements have made when they ran again.
     pub(super) fn take_savepoints(&mut self, stand_in: Self) {
         self.savepoints = stand_in.savepoints;

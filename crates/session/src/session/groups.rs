@@ -92,6 +92,8 @@ impl Session {
         }
         let may_join = !names.is_empty()
             && self.env.is_plain()
+            // The leader of a group commits without asking the clients of the members.
+            && self.runner.client().is_none()
             && self.env.idempotency_key.is_none()
             && self.txn.may_join_group();
         may_join.then(|| Subject::Names(names.into_iter().map(str::to_owned).collect()))

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use cortado_dataset::Depth;
-use cortado_engine::sql::{Description, SqlState, Statement, Write};
+use cortado_engine::sql::{Description, SqlState, Write};
 use cortado_engine::{Plan, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Name, Object, ObjectKind, RIGHTS};
@@ -43,9 +43,6 @@ impl Session {
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub fn names(&mut self) -> Reply<'_, BTreeSet<String>> {
         Box::pin(async move {
-            if self.is_at_node() {
-                return Ok(BTreeSet::new());
-            }
             self.txn.begin_statement();
             let names = self.txn.names().await;
             self.end_unless_in_block();
@@ -57,11 +54,10 @@ impl Session {
     ///
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
-    pub fn loss_of<'a>(&'a mut self, statement: &'a Statement) -> Reply<'a, Option<String>> {
+    pub fn loss_of<'a>(&'a mut self, script: &'a Script, at: usize) -> Reply<'a, Option<String>> {
         Box::pin(async move {
-            if self.is_at_node() {
-                return Ok(losses::of_unknown(statement));
-            }
+            let statement = script.statements().get(at).filter(|own| losses::may_lose(own));
+            let Some(statement) = statement else { return Ok(None) };
             self.txn.begin_statement();
             let loss = losses::of_statement(&mut self.txn, statement).await;
             self.end_unless_in_block();
@@ -206,7 +202,10 @@ impl Session {
     /// [`Error::NotFound`] if there is no such job; [`Error::Conflict`] if it is a stream, or a table or a snapshot has its
     /// rows; otherwise like [`Requests::ask`](crate::Requests::ask).
     pub fn delete_job(&mut self, job: JobId) -> Reply<'_, ()> {
-        Box::pin(async move { delete_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await })
+        Box::pin(async move {
+            let port = self.txn.remote()?.port.clone();
+            delete_job(&*port, job, self.table_of_job(job)).await
+        })
     }
 
     /// The tables that need a compaction. `settled` keeps the versions at which the others were looked at.

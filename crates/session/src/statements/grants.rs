@@ -15,7 +15,6 @@ pub(super) fn name_of<'n>(access: &'n Access, written: &'n str) -> &'n str {
 }
 
 pub(super) async fn change_grants(run: &mut Run<'_>, grant: &Grant) -> Result<Answer, Error> {
-    run.txn.check_trusted()?;
     let (access, mut rights) = (run.txn.access().await?, run.txn.rights_to_change().await?);
     match grant.on {
         Granted::Schemas => change_schemas(run, &access, grant, &mut rights)?,

@@ -126,7 +126,6 @@ async fn table_with<'n>(
         .filter(has_it)
         .min_by_key(|(table, _)| (place(table), table.owner != access.name()));
     let Some((table, _)) = found else {
-        run.txn.check_complete().await?;
         let missing = format!("there is no index '{}'", name.strip_prefix(PUBLIC).unwrap_or(name));
         if !if_exists {
             return Err(Error::coded(SqlState::UNDEFINED_OBJECT, missing));

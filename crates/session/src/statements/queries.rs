@@ -59,11 +59,11 @@ pub(crate) async fn plan_reports(run: &mut Run<'_>, name: &str) -> Result<Planne
     }
     let ready = run.ready(name, Work::Reports(reports)).await?;
     ready.check_public()?;
-    if run.runner.planner().has_copies() {
+    if run.runner.planner().seen.has_copies {
         let message = "only `cortado sql` reads pipes and S3; write the input into a file";
         return Err(refused(message.to_owned(), None));
     }
-    let Job { prepared, root, staging, tables, .. } = run.job_of(ready).await?;
+    let Job { prepared, root, staging, tables, .. } = run.job_of(ready, true).await?;
     Ok(Planned { prepared, tables, root, staging })
 }
 
@@ -79,7 +79,7 @@ pub(super) async fn run_query(
     if run.cx.env.options.detach {
         let ready = run.ready(PLAN, work).await?;
         ready.check_public()?;
-        let job = run.job_of(ready).await?;
+        let job = run.job_of(ready, false).await?;
         return detach_job(run, &job, Purpose::Query).await;
     }
     Box::pin(run.query(work)).await.map(answer)

@@ -26,7 +26,6 @@ pub(super) async fn relocate(
     if_exists: bool,
     to: &Destination,
 ) -> Result<Answer, Error> {
-    run.txn.check_trusted()?;
     if run.txn.temporary().named(name).is_some() {
         let message = format!("'{name}' is a temporary table; copy it with CREATE TABLE … AS");
         return Err(Error::coded(SqlState::UNSUPPORTED, message));

@@ -16,7 +16,6 @@ pub(super) async fn change_schemas(
     run: &mut Run<'_>,
     change: &SchemaChange,
 ) -> Result<Answer, Error> {
-    run.txn.check_trusted()?;
     let (access, mut rights) = (run.txn.access().await?, run.txn.rights_to_change().await?);
     let outcome = match change {
         SchemaChange::Create { name, if_not_exists, owner } => {

@@ -90,10 +90,6 @@ async fn try_snapshot(run: &mut Run<'_>, name: &str, if_not_exists: bool) -> Res
     };
     let cx = StatementContext { settings: Some(&Settings::default()), ..run.cx };
 
-    if run.txn.access().await?.may_hold_more() {
-        run.txn.check_trusted()?;
-    }
-
     // A deletion after these counts makes `VACUUM` name the snapshot, so they come before the cuts.
     let mut removals = BTreeMap::new();
     for stream in run.txn.streams().await?.1.with_data() {
@@ -219,7 +215,6 @@ pub(super) async fn drop_snapshot(
     if_exists: bool,
 ) -> Result<Answer, Error> {
     let Some(listed) = run.txn.snapshot_named(name).await? else {
-        run.txn.check_complete().await?;
         if_exists.then_some(()).ok_or_else(|| no_such_snapshot(name))?;
         run.txn.catalog().await?.read_names();
         run.cx.note(&format!("there is no snapshot '{name}'"));

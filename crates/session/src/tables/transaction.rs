@@ -98,11 +98,6 @@ impl CatalogTransaction {
         self.objects.named(name)
     }
 
-    /// Whether it has dropped an object of the catalog.
-    pub(crate) fn has_dropped(&self, id: JobId) -> bool {
-        self.listed.contains_key(&id) && self.objects.get(&id).is_none()
-    }
-
     /// The objects that it has created or changed.
     pub(crate) fn changed(&self) -> impl Iterator<Item = &Object> {
         self.listed.keys().filter_map(|id| self.objects.get(id))

@@ -29,13 +29,12 @@ impl Transaction {
         Ok(all)
     }
 
-    /// The table at the other end of a foreign key; `None` if it is gone. Only a node sees those of other owners.
+    /// The table at the other end of a foreign key; `None` if it is gone.
     pub(crate) async fn linked_table(&mut self, id: JobId) -> Result<Option<Table>, Error> {
         let catalog = self.catalog().await?;
         match catalog.object(id) {
             Some(_) => self.table(id, &Keys::NONE).await.map(Some),
-            None if catalog.has_dropped(id) => Ok(None),
-            None => self.check_trusted().map(|()| None),
+            None => Ok(None),
         }
     }
 

@@ -48,9 +48,6 @@ impl Transaction {
     ) -> Result<Vec<String>, Error> {
         let access = self.access().await?;
         let schemas = access.searched(path);
-        if schemas != ["public"] {
-            self.check_complete().await?;
-        }
         let within =
             |schema| if schema == "public" { name.to_owned() } else { format!("{schema}.{name}") };
         Ok(schemas.into_iter().map(within).collect())
@@ -239,10 +236,9 @@ impl Transaction {
         Ok(names)
     }
 
-    /// Checks that the caller may learn that a name stands for nothing, and that this session can know it.
+    /// Checks that the caller may learn that a name stands for nothing.
     pub(crate) async fn check_missing(&mut self, name: &str) -> Result<(), Error> {
-        self.access().await?.check_usage(name)?;
-        self.check_complete().await
+        Ok(self.access().await?.check_usage(name)?)
     }
 
     /// Fails because nothing of this kind has a name.

@@ -1,7 +1,6 @@
 //! The rights that hold for a statement, and their changes.
 //!
-//! A session in a node asks as an admin, and checks each statement itself. A client's session can't be trusted with that. The nodes
-//! let it reach only what it keeps, so it leaves all else to [a node's session](crate::relay).
+//! A session asks the nodes as an admin, and checks each statement itself. Only a reader without a token is asked for as what it is.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use cortado_sdk::Error;
 
 use super::Transaction;
 use super::attempts::Attempts;
-use crate::{Kind, local};
+use crate::local;
 use cortado_rights::{Access, Principal, Rights, Standing, Target};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
@@ -35,41 +34,33 @@ impl Transaction {
         }
     }
 
-    /// Whether the nodes do all that it asks.
-    pub(crate) fn is_trusted(&self) -> bool {
-        self.remote.as_ref().is_none_or(|remote| remote.port.sender().role == Role::Admin)
-    }
-
-    /// Fails unless it is, so that a node runs the statement.
-    pub(crate) fn check_trusted(&self) -> Result<(), Error> {
-        if self.is_trusted() {
-            return Ok(());
+    /// Fails for a reader without a token, to whom no grant applies.
+    pub(crate) fn check_named(&self) -> Result<(), Error> {
+        match self.remote.as_ref().is_some_and(|remote| remote.port.caller().name.is_empty()) {
+            true => Err(Error::forbidden("this session can't use schemas or grants")),
+            false => Ok(()),
         }
-        let message = "this statement needs schemas or grants, so only a node can run it";
-        Err(Error::Forbidden(SqlState::NEEDS_NODE.with(message)))
     }
 
-    /// The same, if its list may lack something that the caller has a right to.
-    pub(crate) async fn check_complete(&mut self) -> Result<(), Error> {
-        let is_partial = !self.is_trusted() && self.principal().caller.role == Role::Client;
-        if is_partial && self.access().await?.of(self.principal()).may_have_more() {
-            return self.check_trusted();
+    /// Checks that the caller may own the job of the statement, and so look at its plan and its input.
+    pub(crate) fn check_own_job(&self) -> Result<(), Error> {
+        let caller = self.principal().caller;
+        caller.may(Right::Submit)?;
+        if self.is_veiled() && caller.role != Role::Admin {
+            let message = "this statement changes a table of another owner, or uses rows that you may not read. So it takes no files \
+                of this machine, no --detach and no `cortado run`; INSERT the files into a table of your own first, or use psql's \\copy";
+            return Err(Error::coded(SqlState::UNSUPPORTED, message));
         }
         Ok(())
     }
 
-    /// Checks privileges on a relation. The nodes let a client's session reach a stream only as its owner.
+    /// Checks privileges on a relation.
     pub(crate) async fn check(
         &mut self,
         target: Target<'_>,
         needed: Privileges,
     ) -> Result<(), Error> {
-        let access = self.access().await?;
-        access.check(target, needed)?;
-        if access.keeps(target) || !matches!(target.kind, Kind::Stream | Kind::View) {
-            return Ok(());
-        }
-        self.check_trusted()
+        Ok(self.access().await?.check(target, needed)?)
     }
 
     /// The rights of the statement. It has all that were committed before it began, also in a block.
@@ -210,13 +201,12 @@ impl Transaction {
         format!("({}{})", &me[..me.floor_char_boundary(NAME_BYTES - 20)], hash.unwrap_or_default())
     }
 
-    /// Checks that the caller may send a change. The nodes check that for a session that they don't trust.
+    /// Checks that the caller may send a change.
     pub(crate) fn check_writer(&self) -> Result<(), Error> {
         if self.subject.is_some() {
             return Err(Error::forbidden("a derived token only queries"));
         }
-        let port = self.remote.as_ref().filter(|_| self.is_trusted()).map(|remote| &remote.port);
-        Ok(port.map_or(Ok(()), |port| port.caller().may(Right::Write))?)
+        Ok(self.principal().caller.may(Right::Write)?)
     }
 
     /// Checks that the caller may give a name to a table, a stream or a view.
@@ -239,7 +229,7 @@ impl Transaction {
         }
         // Another owner may take the name meanwhile, or drop the schema.
         self.catalog().await?.read_names();
-        self.check_trusted()
+        Ok(())
     }
 
     /// Checks that the caller may change the definition of a relation, or else drop it.
@@ -249,9 +239,7 @@ impl Transaction {
         drops: bool,
     ) -> Result<(), Error> {
         let access = self.access().await?;
-        if drops { access.check_drop(target) } else { access.check_owner(target) }?;
-        // Views of others may read it.
-        if access.rights.is_shared(target) { self.check_trusted() } else { Ok(()) }
+        Ok(if drops { access.check_drop(target) } else { access.check_owner(target) }?)
     }
 
     /// The rights for a change, without the lists of what is gone. The commit depends on all names.
@@ -270,7 +258,6 @@ impl Transaction {
 
     /// Gives the transaction new rights.
     pub(crate) async fn put_rights(&mut self, rights: Rights) -> Result<(), Error> {
-        self.check_trusted()?;
         let object = match self.rights_object().await? {
             Some(listed) => self.object(listed.id, &Keys::NONE).await?,
             None => {

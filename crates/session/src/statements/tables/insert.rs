@@ -21,7 +21,7 @@ use super::replacing::{Replaced, check_keys, replace_rows, store_table};
 use super::returning::returned_rows;
 use crate::context::work::columns_of;
 use crate::context::{Rest, StatementContext};
-use crate::job::{Job, Purpose};
+use crate::job::{Done, Job, Purpose};
 use crate::listener::Warnings;
 use crate::planner::Lookup;
 use crate::runner::jobs::{detach_job, run_job};
@@ -343,7 +343,7 @@ async fn try_load(
     if prepared.plan.misfits().any(|misfit| is_refused(run.cx, misfit)) {
         return Ok(None);
     }
-    let mut job = Job::new(prepared, sources.root, run.runner.planner().finder()).await?;
+    let mut job = Job::new(prepared, sources.root, &run.runner.planner().machine).await?;
     let mut purpose = Purpose::Create;
     if !table.columns.is_empty() {
         job.owner.clone_from(&table.owner);
@@ -367,18 +367,25 @@ async fn run_load(
     purpose: Purpose,
 ) -> Result<Answer, Error> {
     let done = run_job(run, job, purpose).await?;
-    let Loaded { table: loaded, misfits } = done.loaded()?;
-    table.adopt(&loaded)?;
-    warn_of_values(run.cx, table, &misfits);
+    let answer = answer_of_load(run.cx, table, &done, purpose == Purpose::Create)?;
     // A cluster has committed it.
     if run.txn.port().is_none() {
         run.txn.keep(done.blocks).await?;
         run.txn.catalog().await?.write(table, &Keys::All);
     }
+    Ok(answer)
+}
+
+/// Adds a load that is done to its table, and says what it has stored.
+pub(super) fn answer_of_load(
+    cx: StatementContext<'_>,
+    table: &mut Table,
+    done: &Done,
+    creates: bool,
+) -> Result<Answer, Error> {
+    let Loaded { table: loaded, misfits } = done.loaded()?;
+    table.adopt(&loaded)?;
+    warn_of_values(cx, table, &misfits);
     let (table, rows) = (table.name.clone(), loaded.rows());
-    Ok(if purpose == Purpose::Create {
-        Answer::Created { table, rows }
-    } else {
-        Answer::Inserted { table, rows }
-    })
+    Ok(if creates { Answer::Created { table, rows } } else { Answer::Inserted { table, rows } })
 }

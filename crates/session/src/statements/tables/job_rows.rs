@@ -5,7 +5,7 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Right;
-use cortado_sdk::Error;
+use cortado_sdk::{Error, Reply, Requests};
 
 use crate::context::work::work_of;
 use crate::tables::Table;
@@ -56,11 +56,14 @@ async fn parts_since(
 }
 
 /// Deletes a job that has ended, unless a table has its rows. Coordinators refuse loads and streams themselves.
-pub(crate) async fn delete_job(run: &mut Run<'_>, job: JobId) -> Result<(), Error> {
-    let port = run.txn.remote()?.port.clone();
+pub(crate) async fn delete_job(
+    port: &dyn Requests,
+    job: JobId,
+    table: Reply<'_, Option<String>>,
+) -> Result<(), Error> {
     port.caller().may(Right::Change)?;
     if job.is_writer()
-        && let Some(name) = table_of_job(run, job).await?
+        && let Some(name) = table.await?
     {
         return Err(Error::conflict(rows_stay(job, &name)));
     }

@@ -10,10 +10,12 @@ use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Settings, StoredColumn, Write};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, Keys, ObjectKind};
+use cortado_protocol::part::PartId;
+use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 use serde::Deserialize;
 
-use super::insert::{add_rows, create_with};
+use super::insert::{add_rows, answer_of_load, create_with};
 use crate::context::Rest;
 use crate::job::loaded;
 use crate::runner::Intake;
@@ -23,10 +25,19 @@ use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Run, StatementContext};
 
-/// Commits the statement of a job that is done, and whose client was stopped.
+/// Commits the statement of a job that is done, and whose session has ended. A load has committed itself.
 pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Error> {
     let (plan, done) = run.txn.remote()?.result_of(job).await?;
     crate::runner::rejects::check(&done.receipt, run.cx.env.max_rejects)?;
+    if job.is_load() {
+        let mut table = Table { name: plan.name().to_owned(), ..Table::default() };
+        return answer_of_load(
+            run.cx,
+            &mut table,
+            &done,
+            PartId::of(job).is_none_or(|id| id.creates),
+        );
+    }
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);
     loop {
@@ -39,11 +50,13 @@ pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Erro
 
 /// What the plan of a job writes, if another client can finish its statement.
 pub(crate) fn resumable(job: JobId, plan: &Plan) -> Result<&Write, Error> {
-    plan.write().filter(|write| write.rest.is_some()).ok_or_else(|| {
-        Error::bad_input(format!(
-            "only the statement of job {job} can commit its rows; run that statement again"
-        ))
-    })
+    plan.write().filter(|write| write.rest.is_some() && write.writer.job() == job).ok_or_else(
+        || {
+            Error::bad_input(format!(
+                "only the statement of job {job} can commit its rows; run that statement again"
+            ))
+        },
+    )
 }
 
 /// What is left to do, the tables that the statement has read, and what its text means.
@@ -99,6 +112,8 @@ async fn finish_statement(
                 return Ok(None);
             }
             let mut table = run.txn.table(table, &Keys::NONE).await?;
+            // Any client can submit a plan that names this table.
+            run.txn.principal().caller.may_with(Right::Change, &table.owner)?;
             if !are_alike(&table.columns, &write.target.columns)
                 || table.checks != write.target.checks
             {

@@ -311,7 +311,7 @@ impl Writer {
     async fn ask(&self, request: CatalogRequest) -> Result<ClientResponse, String> {
         self.machine.tell(format!("{:.300}", format!("{request:?}")));
         let inside = Inside::new(self.machine.connect(None), caller())
-            .for_session()
+            .for_session(None)
             .with_patience(Duration::MAX);
         let answer =
             inside::ask(&inside, ClientRequest::Catalog(request), &[ErrorKind::Unavailable]);

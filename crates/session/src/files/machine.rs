@@ -1,0 +1,109 @@
+//! The machine that has the files of a session: its own, or that of its client.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use cortado_dataset::{Depth, Discovered};
+use cortado_engine::sql::Prepared;
+use cortado_protocol::job::TableFiles;
+use cortado_sdk::Error;
+
+use super::Options;
+use super::finder::Finder;
+use super::pipes::Pipes;
+use crate::client::{Client, Question};
+
+pub(crate) enum Machine {
+    Own(Arc<dyn Finder>, Pipes),
+    Client(Arc<Client>),
+}
+
+impl Machine {
+    pub(crate) fn own(finder: Arc<dyn Finder>) -> Self {
+        Self::Own(finder, Pipes::default())
+    }
+
+    pub(crate) const fn client(&self) -> Option<&Arc<Client>> {
+        match self {
+            Self::Own(..) => None,
+            Self::Client(client) => Some(client),
+        }
+    }
+
+    /// Makes the next statement download its remote objects again.
+    pub(crate) fn drop_downloads(&mut self) {
+        if let Self::Own(_, pipes) = self {
+            pipes.drop_downloads();
+        }
+    }
+
+    /// The pattern of the copy, if a pattern names a pipe or remote objects.
+    pub(crate) async fn copy(
+        &mut self,
+        options: &Options,
+        pattern: &str,
+    ) -> Result<Option<String>, Error> {
+        let Options { data, temporary, .. } = options;
+        match self {
+            Self::Own(finder, pipes) if pattern.contains("://") => {
+                pipes.download(pattern, &**finder, temporary).await.map(Some)
+            }
+            Self::Own(finder, pipes) => match finder.pipe(data, pattern) {
+                Some(pipe) => pipes.copy(pipe, temporary).await.map(Some),
+                None => Ok(None),
+            },
+            Self::Client(client) => client.ask(Question::Copy(pattern.into()), Vec::new()).await,
+        }
+    }
+
+    /// Like [`Finder::locate`].
+    pub(crate) async fn locate(
+        &self,
+        data: &Path,
+        patterns: Vec<String>,
+    ) -> Result<(OsString, Vec<String>), Error> {
+        match self {
+            Self::Own(finder, _) => {
+                let patterns = Vec::from_iter(patterns.iter().map(String::as_str));
+                finder.locate(data, &patterns).map(|(root, below)| (root.into(), below))
+            }
+            Self::Client(client) => client.ask(Question::Locate(patterns), Vec::new()).await,
+        }
+    }
+
+    /// Like [`Finder::discover`].
+    pub(crate) async fn discover(
+        &self,
+        root: PathBuf,
+        pattern: String,
+        options: toml::Table,
+        types: Vec<(String, String)>,
+        depth: Depth,
+    ) -> Result<Discovered, Error> {
+        match self {
+            Self::Own(finder, _) => finder.discover(root, pattern, options, types, depth).await,
+            Self::Client(client) => {
+                let root = root.into();
+                client
+                    .ask(Question::Discover { root, pattern, options, types, depth }, Vec::new())
+                    .await
+            }
+        }
+    }
+
+    /// Like [`Finder::scan`].
+    pub(crate) async fn scan(
+        &self,
+        root: PathBuf,
+        prepared: Prepared,
+    ) -> Result<Vec<TableFiles>, Error> {
+        match self {
+            Self::Own(finder, _) => finder.scan(root, prepared).await,
+            Self::Client(client) => {
+                let (root, rules) = (root.into(), prepared.plan.rules());
+                client.ask(Question::Scan { root, plan: prepared.text, rules }, Vec::new()).await
+            }
+        }
+    }
+}
