@@ -244,16 +244,12 @@ features() {
     cargo tree --prefix none --format '{p} [{f}]' "$@" | sed 's/ (\*)$//' | LC_ALL=C sort -u
 }
 
-# A crate is compiled again for other features. That must not happen from the demo to the tests, or from one program
-# to the other in `cargo install`.
+# A crate is compiled again for other features. That must not happen from the demo to the tests.
 one_build() {
-    local in_tests in_programs
+    local in_tests
     in_tests=$(LC_ALL=C comm -23 <(features --workspace -e normal,build) <(features --workspace -e normal,build,dev))
-    in_programs=$(LC_ALL=C comm -3 <(features -p cortado -e normal,build) <(features -p cortado-node -e normal,build) |
-        awk '{ crate = $1 " " $2; if (crate in seen) print seen[crate] "\n" $0; seen[crate] = $0 }')
     [[ -z $in_tests ]] || printf 'a dev-dependency adds features to these; name it in tests/Cargo.toml:\n%s\n' "$in_tests"
-    [[ -z $in_programs ]] || printf 'the programs differ in these; see crates/features:\n%s\n' "$in_programs"
-    [[ -z $in_tests$in_programs ]]
+    [[ -z $in_tests ]]
 }
 
 locked() {

@@ -32,7 +32,6 @@ mod verify;
 mod views;
 
 use cortado_dataset as dataset;
-use cortado_features as _;
 pub use cortado_sdk::{Error, Observer, Progress};
 
 pub use cluster::{Cluster, Target};

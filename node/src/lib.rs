@@ -16,6 +16,4 @@ pub mod system;
 pub mod telemetry;
 pub mod workers;
 
-use cortado_features as _;
-
 pub use program::main;
