@@ -23,7 +23,6 @@ mod types;
 use std::sync::Arc;
 
 use cortado_exec::dataflow::Dataflow;
-use cortado_exec::sections::slot_of;
 use cortado_expr::Program;
 use cortado_expr::fuel::{self, Budget};
 use cortado_formats::schema::document::{Source, Table};
@@ -31,7 +30,7 @@ use cortado_formats::schema::{HeaderError, Layout, PlanError, TableSchema, table
 use cortado_logical::{StoredColumn, StoredTable, StreamTable, ViewTable};
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::view::KeyRange;
-use cortado_protocol::{Rules, Slot, content_hash};
+use cortado_protocol::{Rules, content_hash};
 use cortado_types::{ColumnType, Language};
 use toml::de::DeTable;
 pub(crate) use types::{Keying, Pipeline, Shape};
@@ -237,7 +236,6 @@ impl Plan {
     }
 
     /// By their places, the digits that tables declare for the columns of its result.
-    #[doc(hidden)]
     #[must_use]
     pub fn digits(&self) -> &std::collections::BTreeMap<usize, u8> {
         &self.compiled.found.digits
@@ -262,7 +260,6 @@ impl Plan {
     }
 
     /// What it needs of its views and streams.
-    #[doc(hidden)]
     #[must_use]
     pub fn ranges(&self) -> &Ranges {
         &self.compiled.ranges
@@ -314,12 +311,6 @@ impl Plan {
     /// If the plan has no such table.
     pub fn bind_header(&self, table: usize, header: &[String]) -> Result<Layout, HeaderError> {
         self.tables[table].bind(header)
-    }
-
-    /// The slot of a group key or a reference key. It is the same for all plans: [`slot_of`].
-    #[must_use]
-    pub fn slot_of_key(&self, key: &[u8], slots: usize) -> Slot {
-        slot_of(key, slots)
     }
 
     pub(crate) fn program(&self, table: usize) -> &Program {

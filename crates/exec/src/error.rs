@@ -67,9 +67,6 @@ pub enum FinalError {
     /// A delta or output is damaged.
     #[error(transparent)]
     Delta(#[from] DeltaError),
-    /// Only `Chunk::check_width` returns this: [`FinalError::Rows`] as one text.
-    #[error("{0}")]
-    Query(String),
     /// The query can't be computed for its rows. The sentence has an example.
     #[error("{0}")]
     Rows(Diagnostic),

@@ -37,7 +37,7 @@ impl From<&str> for CompileError {
     }
 }
 
-/// For the functions of the released library whose errors are texts.
+/// For the functions whose errors are texts.
 impl From<CompileError> for String {
     fn from(error: CompileError) -> Self {
         error.message

@@ -76,12 +76,10 @@ pub enum AccessRequest {
     AddWithScram(Token, ScramKeys),
     /// Like [`AccessRequest::Add`], for a token that expires at a time, in milliseconds since the Unix epoch. A publisher has
     /// streams, and any other role has keys.
-    #[doc(hidden)]
     AddExpiring(Token, Vec<String>, Option<ScramKeys>, u64),
 }
 
 /// When tokens expire, in milliseconds since the Unix epoch, by their ids.
-#[doc(hidden)]
 pub type Expiries = BTreeMap<u64, u64>;
 
 /// The names of the streams to which publishers may post, by the ids of their tokens.
@@ -154,13 +152,11 @@ impl Access {
     }
 
     /// Lets a new token expire.
-    #[doc(hidden)]
     pub fn expire_at(&mut self, id: u64, unix_ms: u64) {
         self.expiries.extend(self.tokens.contains_key(&id).then_some((id, unix_ms)));
     }
 
     /// The tokens that expire. They stay in the list afterwards, since a clock may be wrong.
-    #[doc(hidden)]
     #[must_use]
     pub fn expiries(&self) -> &Expiries {
         &self.expiries

@@ -11,15 +11,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::commit::{Commit, Edit, Fate, Heading, Verdict};
-#[doc(hidden)]
 pub use self::name::schema_of;
 pub use self::name::{Name, NameId, NameState};
-#[doc(hidden)]
 pub use self::note::{Note, NotePage};
-#[doc(hidden)]
 pub use self::object::{CHANGES, RIGHTS, SNAPSHOT_PREFIX};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
-#[doc(hidden)]
 pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};
 use crate::outbox::OutboxStatus;
 use crate::version::Versions;
@@ -40,7 +36,6 @@ pub enum CatalogRequest {
     /// [`ClientResponse::Fate`](crate::client::ClientResponse::Fate).
     Fate(JobId),
     /// Lists the objects that the caller may see. Answered by [`ClientResponse::Listing`](crate::client::ClientResponse::Listing).
-    #[doc(hidden)]
     Read {
         /// These come with their contents, and so do the next ones while the answer is small.
         wanted: Vec<JobId>,
@@ -51,13 +46,10 @@ pub enum CatalogRequest {
         may_lag: bool,
     },
     /// Ends a transaction. Answered by [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
-    #[doc(hidden)]
     Transact(Box<Transaction>),
     /// Records a change that no commit has made. Sending it again is harmless.
-    #[doc(hidden)]
     Note(Box<Note>),
     /// Asks for the notes that no table has yet, without so many of the first.
-    #[doc(hidden)]
     Notes(u32),
 }
 
@@ -89,7 +81,6 @@ pub struct Objects {
 }
 
 /// The objects and the outboxes at one moment.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing {
     /// The objects.

@@ -143,12 +143,10 @@ pub enum ClientRequest {
     /// Submits a stream whose other entries are stored, under the name and the owner that its specification has.
     Restore(Rules, JobSpec, Box<Heritage>),
     /// Begins a session of SQL at the node. After [`ClientResponse::Accepted`], the stream carries its statements.
-    #[doc(hidden)]
     Session,
     /// Raises the copies, or accepts that some are lost. Answered by [`ClientResponse::Accepted`].
     Copies(crate::copies::CopiesRequest),
     /// Asks what the members' clocks show. Answered by [`ClientResponse::Time`].
-    #[doc(hidden)]
     Time,
 }
 
@@ -250,16 +248,12 @@ pub enum ClientResponse {
     /// To [`CatalogRequest::Fate`].
     Fate(Fate),
     /// The catalog at one moment.
-    #[doc(hidden)]
     Listing(Listing),
     /// What has become of a transaction, and a version of the catalog that includes it.
-    #[doc(hidden)]
     Decided(Verdict, u64),
     /// To [`CatalogRequest::Notes`].
-    #[doc(hidden)]
     Notes(crate::catalog::NotePage),
     /// To [`ClientRequest::Time`].
-    #[doc(hidden)]
     Time(crate::time::ClusterTime),
 }
 
@@ -412,7 +406,6 @@ impl TableCoverage {
     }
 
     /// Whether the stream has dropped the publisher's generation. Its floor then says nothing about its batches.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_dropped(&self) -> bool {
         self.floor >= crate::limits::NUMBERS

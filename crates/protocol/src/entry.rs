@@ -93,11 +93,9 @@ impl Edge {
     }
 
     /// From this generation on, the last lane has the edges of the outbox. So they outrank all other edges.
-    #[doc(hidden)]
     pub const FIRST_OUTBOX: u32 = Self::GENERATIONS - (1 << 16);
 
     /// Whether it is an edge of a stream's [outbox](crate::outbox).
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_outbox(self) -> bool {
         self.is_publisher()
@@ -106,14 +104,12 @@ impl Edge {
     }
 
     /// Whether it is the edge of one SQL statement of release 0.2.0. Its batch 0 was sent last, and commits the others.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_lane(self) -> bool {
         self.is_statement() && !self.is_outbox()
     }
 
     /// Whether the lines at this position of its batches are corrections. In an outbox, the odd lines are.
-    #[doc(hidden)]
     #[must_use]
     pub const fn corrects_at(self, position: u32) -> bool {
         self.is_correction() || self.is_outbox() && position % 2 == 1

@@ -45,7 +45,6 @@ pub enum FrameError {
 }
 
 /// One end of a stream of frames without heads. The transport implements it, and sessions use it.
-#[doc(hidden)]
 pub trait Channel: Send + Sync {
     /// Sends some bytes; false if the other end is gone.
     fn send(&mut self, piece: Bytes) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;

@@ -162,14 +162,12 @@ impl BatchHeader {
 
     /// Lets the slots without events stay [vacant](crate::entry::EntryHead::vacant). The publisher
     /// promises to send the batch only with this mark, and that no other events get its number.
-    #[doc(hidden)]
     #[must_use]
     pub fn sparse(self) -> Self {
         Self { file: 1, ..self }
     }
 
     /// Whether it is a batch of events with that mark.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_sparse(&self) -> bool {
         self.stream.is_some() && self.file == 1

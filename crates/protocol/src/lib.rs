@@ -42,7 +42,6 @@ pub mod kept;
 mod late_times;
 pub mod limits;
 pub mod listing;
-#[doc(hidden)]
 pub mod outbox;
 pub mod part;
 pub mod peer;

@@ -60,7 +60,6 @@ pub const REJECTS_KEPT: usize = 1_000;
 
 /// Whether a client has more than its share of something that all clients use: more than four times what is still free. So each
 /// client leaves a fifth of what it has found.
-#[doc(hidden)]
 #[must_use]
 pub const fn exceeds_share(own: u64, free: u64) -> bool {
     own > free.saturating_mul(4)

@@ -73,7 +73,6 @@ impl PartId {
     }
 
     /// The id for the events of a statement, which a vacuum purges. No mask has it.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_events(self) -> JobId {
         Self { creates: true, ..self }.with(PartKind::Mask)
@@ -130,7 +129,6 @@ impl JobId {
     }
 
     /// Whether it is the id of a part with [events](PartId::of_events).
-    #[doc(hidden)]
     #[must_use]
     pub fn has_events(self) -> bool {
         PartId::of(self).is_some_and(|id| id.of_events() == self)

@@ -71,7 +71,6 @@ impl Caller {
     ///
     /// # Errors
     /// A sentence that names the necessary role.
-    #[doc(hidden)]
     pub fn may_send(&self, request: &ClientRequest) -> Result<(), ClientError> {
         self.may(match request {
             ClientRequest::Cluster | ClientRequest::Session | ClientRequest::Time => Right::Any,

@@ -80,28 +80,24 @@ impl Publisher {
     const BULK: u64 = 1 << 63;
 
     /// Whether it cuts its source into large batches. All generations of one source agree on that.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_bulk(&self) -> bool {
         self.skip & Self::BULK != 0 && !self.edge().is_statement()
     }
 
     /// The same as a bulk publisher.
-    #[doc(hidden)]
     #[must_use]
     pub fn bulk(self) -> Self {
         Self { skip: self.skip | Self::BULK, ..self }
     }
 
     /// The batches of its source that earlier generations have delivered.
-    #[doc(hidden)]
     #[must_use]
     pub const fn skipped(&self) -> u64 {
         self.skip & !Self::BULK
     }
 
     /// The same behind so many batches of its source.
-    #[doc(hidden)]
     #[must_use]
     pub fn skipping(self, batches: u64) -> Self {
         Self { skip: self.skip & Self::BULK | batches, ..self }
@@ -115,7 +111,6 @@ impl Publisher {
 
     /// The publisher of a stream's outbox that follows the one with this generation. No catalog has used its edge at this
     /// version, which it keeps as its `skip`.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_outbox(after: Option<u32>, unused_at: u64) -> Self {
         let generation = after.map_or(Edge::FIRST_OUTBOX, |after| after.saturating_add(1));
@@ -227,11 +222,9 @@ pub enum StreamRequest {
     /// [`Image`](crate::backup::Image) as tail.
     Image,
     /// A request of a transaction.
-    #[doc(hidden)]
     Outbox(OutboxRequest),
     /// Like [`StreamRequest::Open`], for a [bulk](Publisher::is_bulk) publisher. So a program that would cut the source at other
     /// places can't continue it.
-    #[doc(hidden)]
     OpenBulk(Publisher),
     /// Asks for the secret that signs the requests to this output's webhook, if that names none. Answered by
     /// [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with the secret as tail.
@@ -240,7 +233,6 @@ pub enum StreamRequest {
 
 impl StreamRequest {
     /// The request that opens a publisher.
-    #[doc(hidden)]
     #[must_use]
     pub fn open(publisher: Publisher) -> Self {
         if publisher.is_bulk() { Self::OpenBulk(publisher) } else { Self::Open(publisher) }
@@ -323,7 +315,6 @@ pub enum StreamResponse {
     /// To [`StreamRequest::Vacuum`]; `None` while it runs.
     Vacuumed(Option<Vacuumed>),
     /// The answer to a search of ids.
-    #[doc(hidden)]
     Found(Found),
 }
 

@@ -15,7 +15,6 @@
 
 use std::ops::RangeInclusive;
 
-use crate::job::{JobState, ListedJob};
 use crate::{JobId, content_hash};
 
 /// The bits that are the same in the ids of all loads: the first 32, and the version.
@@ -101,30 +100,6 @@ impl JobId {
     #[must_use]
     pub const fn is_load(self) -> bool {
         (self.0 | RELEASED) & FIXED == MARK
-    }
-}
-
-/// The loads that have one name. Only the library's conversion to an [`Object`](crate::catalog::Object) still takes it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TableState {
-    /// The table's name.
-    pub name: String,
-    /// The client that it belongs to.
-    pub owner: String,
-    /// The load that creates it. The table exists if this one is done.
-    pub head: ListedJob,
-    /// The loads that hold its rows: those of the head's generation and owner that are done, the head first. Empty
-    /// unless the head is done.
-    pub loads: Vec<JobId>,
-    /// All other loads of the name, except the head: unfinished ones, failed ones, and those of dropped tables.
-    pub others: Vec<JobId>,
-}
-
-impl TableState {
-    /// Whether queries can read the table.
-    #[must_use]
-    pub fn exists(&self) -> bool {
-        self.head.state == JobState::Done
     }
 }
 

@@ -124,25 +124,19 @@ pub enum ViewRequest {
     /// Like [`ViewRequest::Page`], with the rows that `HAVING` hides.
     UnfilteredPage(PageRequest),
     /// Asks which id a view has now, after all its replacements. Answered by [`ViewResponse::Current`].
-    #[doc(hidden)]
     Current(ViewId),
     /// Answered by [`ViewResponse::Gaps`]. A stream without columns answers it, too.
-    #[doc(hidden)]
     Gaps,
     /// Ends the warnings of some gaps. Answered by the job's status once that is durable, or by a conflict if the stream
     /// does not have them.
-    #[doc(hidden)]
     Acknowledge(Acknowledgement),
     /// Like [`ViewRequest::Page`], but only the columns with these places are computed. The others may be null, and
     /// their expressions can't fail.
-    #[doc(hidden)]
     PageOfColumns(PageRequest, BTreeSet<usize>),
     /// The same for [`ViewRequest::UnfilteredPage`].
-    #[doc(hidden)]
     UnfilteredPageOfColumns(PageRequest, BTreeSet<usize>),
     /// Like [`ViewRequest::Snapshot`] without events, for look-ups by key. It does not wait for rows that are being counted
     /// again, and a page with such a row is [`ViewResponse::Expired`].
-    #[doc(hidden)]
     SnapshotForKeys {
         /// A random number of the query.
         query: u64,
@@ -150,19 +144,15 @@ pub enum ViewRequest {
         views: Vec<ViewId>,
     },
     /// Asks where a page and all later ones are. Answered by [`ViewResponse::Shards`] or [`ViewResponse::Expired`].
-    #[doc(hidden)]
     Shards(PageRequest),
     /// Answered by [`ViewResponse::Workers`]. A stream without columns answers it, too.
-    #[doc(hidden)]
     Workers,
     /// Answered by [`ViewResponse::Unmatched`].
-    #[doc(hidden)]
     Unmatched(ViewId),
 }
 
 impl ViewRequest {
     /// The page that it is about, if any.
-    #[doc(hidden)]
     #[must_use]
     pub const fn page(&self) -> Option<&PageRequest> {
         match self {
@@ -246,10 +236,8 @@ pub enum ViewResponse {
     /// The successor of a view still has to be filled from so many batches.
     Filling(u64),
     /// The id that a view has now; `None` if it was dropped.
-    #[doc(hidden)]
     Current(Option<ViewId>),
     /// What the stream and its views lack for good.
-    #[doc(hidden)]
     Gaps {
         /// The events that came too late.
         late: LateGaps,
@@ -257,18 +245,14 @@ pub enum ViewResponse {
         views: BTreeMap<ViewId, ViewGaps>,
     },
     /// Where some rows are; `None` if the view has no shards yet.
-    #[doc(hidden)]
     Shards(Option<Shards>),
     /// What each node does for the stream, ordered by id.
-    #[doc(hidden)]
     Workers(Vec<Worker>),
     /// The kept events for which a view's copies of its joined tables have no partner, by pane.
-    #[doc(hidden)]
     Unmatched(Vec<FailedEvents>),
 }
 
 /// Where some rows of a view are, as of a snapshot.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shards {
     /// The node that has the snapshot.
@@ -286,7 +270,6 @@ pub struct Shards {
 }
 
 /// What one node does for a stream.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Worker {
     /// The node.
@@ -378,7 +361,6 @@ pub struct Snapshot {
     #[serde(skip)]
     pub epochs: Epochs,
     /// Where the cut ends in the outbox. The reader takes it from the cut.
-    #[doc(hidden)]
     #[serde(skip)]
     pub outbox: Option<Position>,
 }

@@ -1,7 +1,7 @@
 //! A message for people, beside the SQLSTATE for programs.
 //!
-//! Some released fields have only a text for both: a node's refusal, the reason of a failed job, and the errors of the
-//! library. There the code is a suffix, which released programs read. This module alone writes and reads that suffix.
+//! Some released fields have only a text for both: a node's refusal, and the stored reason of a failed job.
+//! There the code is a suffix. This module alone writes and reads that suffix.
 
 use std::fmt;
 

@@ -14,11 +14,6 @@ pub const ROW_BYTES: usize = 32 << 20;
 const ENCODED_BYTES: usize = ROW_BYTES + (1 << 20);
 
 impl Chunk {
-    /// Like [`Chunk::check_row_bytes`], with the error that released programs match.
-    pub fn check_width(&self) -> Result<(), FinalError> {
-        self.check_row_bytes().map_err(|error| FinalError::Query(error.to_string()))
-    }
-
     /// Fails if a row has more than [`ROW_BYTES`] of texts.
     pub fn check_row_bytes(&self) -> Result<(), FinalError> {
         let width = |row| {

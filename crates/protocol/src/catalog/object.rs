@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use super::name::schema_of;
 use crate::JobId;
 use crate::part::Part;
-use crate::table::TableState;
 
 /// The owner and the name of the object with the schemas, the roles and the grants. No client can have that name, so only admins and
 /// the sessions of nodes change the object. Every client can read it.
@@ -146,13 +145,5 @@ impl Stripes {
 impl std::ops::BitOrAssign for Stripes {
     fn bitor_assign(&mut self, other: Self) {
         self.0 |= other.0;
-    }
-}
-
-impl From<TableState> for Object {
-    fn from(TableState { name, owner, head, loads, others }: TableState) -> Self {
-        let exists = !loads.is_empty();
-        let content = Some(Content { loads, other_loads: others, ..Content::default() });
-        Self { id: head.job, name, owner, exists, content, ..Self::default() }
     }
 }

@@ -35,7 +35,6 @@ impl Place {
     }
 
     /// Whether it is the place of a correction.
-    #[doc(hidden)]
     #[must_use]
     pub const fn is_correction(self) -> bool {
         self.edge.corrects_at(self.position)

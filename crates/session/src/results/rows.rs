@@ -31,7 +31,6 @@ pub struct Rows {
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
     /// By their places, the digits that tables declare for its decimals.
-    #[doc(hidden)]
     pub digits: std::collections::BTreeMap<usize, u8>,
     pub(crate) content: Content,
 }
