@@ -46,7 +46,7 @@ impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::Mistake { message, place, code, shown } => {
-                Self::Mistake { error: SqlError { message, place, code }, shown }
+                Self::Mistake { error: SqlError::new(message, place).coded(code), shown }
             }
             Failure::BadInput(why) => Self::BadInput(why),
             Failure::Forbidden(why) => Self::Forbidden(why),
