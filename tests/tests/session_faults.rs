@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use cortado::sql::{Answer, Options, Session};
 use cortado::{Error, SqlState, Target};
-use tests::cluster::{Cluster, Cortado, path_text, wait_for};
+use tests::cluster::{Cluster, Cortado, path_text};
 
-use crate::sql::numbers;
+use crate::sql::{job_of, numbers};
 
 /// A session that begins at a node.
 fn session_at(cluster: &Cluster, node: &str) -> Session {
@@ -26,19 +26,26 @@ fn a_statement_over_files_goes_on_with_its_job_and_counts_once() {
     let sql = |text: &str| -> Cortado {
         cluster.cortado(&["sql", text, "--data", &path_text(data.path())])
     };
-    sql("CREATE TABLE keyed (n bigint PRIMARY KEY); CREATE TABLE plain (n bigint)").run().ok();
+    sql("CREATE TABLE keyed (n bigint PRIMARY KEY); CREATE TABLE plain (n bigint);
+         CREATE TABLE required (n bigint NOT NULL)")
+    .run()
+    .ok();
     for (statement, stdout, told) in [
         ("SELECT sum(n) AS n FROM 'numbers.csv'", "n\n200010000\n", "20,000 rows"),
         ("CREATE TABLE new AS SELECT n FROM 'numbers.csv'", "", "new with 20,000 rows"),
         ("INSERT INTO plain SELECT n FROM 'numbers.csv'", "", "inserted 20,000 rows into plain"),
         ("INSERT INTO keyed SELECT n FROM 'numbers.csv'", "", "inserted 20,000 rows into keyed"),
+        (
+            "INSERT INTO required SELECT n FROM 'numbers.csv'",
+            "",
+            "inserted 20,000 rows into required",
+        ),
     ] {
         let at_first = ["--connect", &cluster.address("node-1")];
-        let running = sql(statement).args(&at_first).gate(data.path(), 90).spawn();
-        let job = wait_for("the job's id", 60, || {
-            Some(running.stderr().split_once("\njob ")?.1.split_once('\n')?.0.to_owned())
-        });
-        cluster.await_upload(&job, 10);
+        // Only a session can commit the rows of that table, also with `--detach`.
+        let detach = Vec::from_iter(statement.contains("required").then_some("--detach"));
+        let running = sql(statement).args(&at_first).args(&detach).gate(data.path(), 90).spawn();
+        cluster.await_upload(&job_of(&running), 10);
         cluster.kill("node-1");
         running.allow(1_000);
         let said = running.wait().exits(0, &[told]);
@@ -47,8 +54,8 @@ fn a_statement_over_files_goes_on_with_its_job_and_counts_once() {
         cluster.start("node-1");
         cluster.await_members();
     }
-    let sums = "SELECT (SELECT sum(n) FROM new) AS a, (SELECT sum(n) FROM plain) AS b, (SELECT sum(n) FROM keyed) AS c";
-    assert_eq!(sql(sums).run().ok().stdout, "a,b,c\n200010000,200010000,200010000\n");
+    let sums = "SELECT (SELECT sum(n) FROM new) AS a, (SELECT sum(n) FROM plain) AS b, (SELECT sum(n) FROM keyed) AS c, (SELECT sum(n) FROM required) AS d";
+    assert_eq!(sql(sums).run().ok().stdout, "a,b,c,d\n200010000,200010000,200010000,200010000\n");
 }
 
 #[test]
@@ -88,4 +95,33 @@ fn a_change_leaves_a_node_that_is_cut_off_and_happens_once() {
     cluster.chaos(&["heal"]);
     cluster.await_members();
     assert_eq!(sql("FROM t").run().ok().stdout, "n\n1\n");
+}
+
+#[test]
+fn a_load_with_returning_gives_its_rows_after_the_loss_of_its_node() {
+    let (data, cluster) = (numbers(), Cluster::up(3));
+    cluster.cortado(&["sql", "CREATE TABLE t (n bigint PRIMARY KEY)"]).run().ok();
+    let insert = "INSERT INTO t SELECT n FROM 'numbers.csv' WHERE n = 7 RETURNING n";
+    let (folder, first) = (path_text(data.path()), cluster.address("node-1"));
+    let command = cluster.cortado(&["sql", insert, "--data", &folder, "--connect", &first]);
+    let running = command.gate(data.path(), 90).spawn();
+    cluster.await_upload(&job_of(&running), 10);
+    cluster.kill("node-1");
+    running.allow(1_000);
+    assert_eq!(running.wait().ok().stdout, "n\n7\n");
+    assert_eq!(cluster.cortado(&["sql", "FROM t"]).run().ok().stdout, "n\n7\n");
+}
+
+#[test]
+fn a_refused_script_takes_no_variable_with_it() {
+    let cluster = Cluster::up(1);
+    let way = cortado::Cluster::from_folder(&cluster.profile("finance", "client")).unwrap();
+    let mut session = Session::new(Arc::new(way), Options::default());
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        session.run("SET TIME ZONE 'Asia/Tokyo'").await.unwrap();
+        let long = format!("SELECT '{}';", "x".repeat(100 << 10)).repeat(30);
+        assert_eq!(session.run(&long).await.unwrap_err().code(), SqlState::LIMIT);
+        let zone = csv(&mut session, "SELECT current_setting('timezone') AS zone").await;
+        assert_eq!(zone, "zone\nAsia/Tokyo\n");
+    });
 }

@@ -137,13 +137,18 @@ pub(crate) fn numbers() -> TempDir {
     data
 }
 
+/// Waits until a statement over files has printed the id of its job.
+pub(crate) fn job_of(running: &Running) -> String {
+    wait_for("the job's id", 60, || {
+        Some(running.stderr().split_once("\njob ")?.1.split_once('\n')?.0.to_owned())
+    })
+}
+
 /// Runs a statement until a part of its upload is durable, and returns it with its job.
 fn held(cluster: &Cluster, data: &TempDir, statement: &str) -> (Running, String) {
     let running =
         sql(data, statement).env("CORTADO_CLUSTER", cluster.dir()).gate(data.path(), 90).spawn();
-    let job = wait_for("the job's id", 60, || {
-        Some(running.stderr().split_once("\njob ")?.1.split_once('\n')?.0.to_owned())
-    });
+    let job = job_of(&running);
     cluster.await_upload(&job, 10);
     (running, job)
 }

@@ -41,8 +41,10 @@ struct Served {
     permit: Arc<RequestPermit>,
     client: Arc<Client>,
     session: Session,
-    /// The last script, with the memory that it takes.
-    script: (Script, Option<Share>),
+    /// The last one that the client has sent.
+    script: Script,
+    /// The length and the memory of its longest call, whose script and options it may still have.
+    longest: (usize, Option<Share>),
     _memory: Share,
 }
 
@@ -76,8 +78,9 @@ impl Sessions {
         let paths = Paths::Client(Arc::clone(&client));
         let session = session_of(&site, &caller, paths, &permit, Options::default());
         let session = session.map_err(|problem| later(problem.into()))?;
-        let (_memory, script) = (permit.hold(SESSION_BYTES).map_err(later)?, Default::default());
-        let served = Served { site, caller, permit, client, session, script, _memory };
+        let (_memory, (script, longest)) =
+            (permit.hold(SESSION_BYTES).map_err(later)?, Default::default());
+        let served = Served { site, caller, permit, client, session, script, longest, _memory };
         Ok(Opened { served, connect: Box::new(connect) })
     }
 }
@@ -101,6 +104,9 @@ impl Served {
     async fn answer(&mut self, end: &mut NodeEnd) -> Result<(), Error> {
         let (mut call, memory, bytes) = end.next_call(&mut self.session).await?;
         let (at, text) = (call.statement(), call.text.take());
+        if bytes > self.longest.0 {
+            self.longest = (bytes, memory);
+        }
         let run = async {
             self.permit.begin().await;
             let began = Instant::now();
@@ -109,9 +115,9 @@ impl Served {
             }
             let script = make_room(&self.permit, &self.caller, bytes).await.and_then(|()| {
                 if let Some(text) = text {
-                    self.script = (parse(&self.site, &self.caller, &text)?, memory);
+                    self.script = parse(&self.site, &self.caller, &text)?;
                 }
-                let script = &self.script.0;
+                let script = &self.script;
                 let has_it = at.is_none_or(|at| at < script.statements().len());
                 has_it.then(|| script.clone()).ok_or_else(Error::unexpected)
             });

@@ -17,6 +17,9 @@ use serde::{Deserialize, Serialize};
 use self::machine::Machine;
 use crate::listener::{Event, Listener};
 
+/// A session forgets the patterns and the columns of earlier statements once these take so many bytes.
+const SEEN_BYTES: usize = 1 << 20;
+
 /// How a session finds and reads files, and how it runs jobs.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -170,6 +173,12 @@ impl<'o> Files<'o> {
 
     /// Says what the files are taken for, and remembers them.
     pub(crate) fn tell(&self, seen: &mut Seen, listener: &dyn Listener) {
+        if !self.is_empty()
+            && seen.columns.iter().chain(&seen.patterns).map(String::len).sum::<usize>()
+                > SEEN_BYTES
+        {
+            (seen.columns, seen.patterns) = Default::default();
+        }
         for Pattern { written: pattern, path, found, .. } in &self.found {
             seen.has_copies |= path != pattern;
             listener.tell(Event::Note(&found.note));

@@ -54,15 +54,18 @@ fn one_node_of_three_gives_no_answer_and_a_restart_loses_nothing() {
         meter.cluster.local("up").run().ok();
     };
     meter.post(&november(0..100));
-    // This session knows the view, so it asks for nothing but the snapshot.
+    let coordinator = meter.cluster.coordinator(meter.rows("SHOW STREAMS")[0][5].as_str().unwrap());
+    // The node of this session knows the view, so it asks for nothing but the snapshot.
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let patience = Some(std::time::Duration::from_secs(6));
-    let target =
-        cortado::Target { profile: Some(meter.cluster.dir()), patience, ..Default::default() };
+    let target = cortado::Target {
+        profile: Some(meter.cluster.dir()),
+        addresses: vec![meter.cluster.address(&coordinator)],
+        patience: Some(std::time::Duration::from_secs(6)),
+        ..Default::default()
+    };
     let client = cortado::Cluster::new(&target).unwrap().into();
     let mut session = cortado::sql::Session::new(client, cortado::sql::Options::default());
     runtime.block_on(session.run(MONTH)).unwrap();
-    let coordinator = meter.cluster.coordinator(meter.rows("SHOW STREAMS")[0][5].as_str().unwrap());
     meter.cluster.others(&coordinator).iter().for_each(|node| meter.cluster.kill(node));
     let error = runtime.block_on(session.run(MONTH)).unwrap_err();
     assert!(

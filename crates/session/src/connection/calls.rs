@@ -302,14 +302,25 @@ impl Connection {
         self.pending = Some(Pending { commits, ..Pending::default() });
         loop {
             let began = Instant::now();
+            let was_in_doubt = self.pending.as_ref().is_some_and(|call| call.may_have_committed);
             let ended = self.exchange(&request, script, moves, listener).await;
             let pending = self.pending.get_or_insert_default();
             let (may_have_committed, own_error) =
                 (pending.may_have_committed, pending.own_error.take());
             let why = match ended {
-                Ok(Ended::Returned(outcome, rows)) => {
-                    let outcome = outcome.map_err(|error| self.worded(error, own_error, script));
-                    return Ok((outcome?, rows));
+                Ok(Ended::Returned(Ok(Outcome::Answer(Answer::Unchanged)), rows))
+                    if statement.is_some() && matches!(request, Request::Resume(_)) =>
+                {
+                    let done = "stored the rows; their number was lost with the session's node";
+                    return Ok((Outcome::Answer(Answer::Done(done.to_owned())), rows));
+                }
+                Ok(Ended::Returned(Ok(outcome), rows)) => return Ok((outcome, rows)),
+                // This session may not have come far enough to see the commit of the last one.
+                Ok(Ended::Returned(Err(error), _)) if was_in_doubt => {
+                    return Err(self.give_up(error, statement, listener));
+                }
+                Ok(Ended::Returned(Err(error), _)) => {
+                    return Err(self.worded(error, own_error, script));
                 }
                 Ok(Ended::Lost(why)) if !self.is_bound() => why,
                 Ok(Ended::Lost(why)) => {
@@ -319,18 +330,20 @@ impl Connection {
                 }
                 Err(error) => {
                     self.lose(statement);
-                    return Err(self.left(error, statement, listener));
+                    return Err(self.give_up(error, statement, listener));
                 }
             };
             self.end = None;
             if let Some(error @ Error::Unreachable(_)) = own_error {
-                return Err(self.left(error, statement, listener));
+                return Err(self.give_up(error, statement, listener));
             }
             let is_repeatable = !may_have_committed || self.preferences.idempotency_key.is_some();
             match (self.files.job.clone(), &mut request) {
-                (Some((spec, root)), Request::Execute { .. }) if self.files.options.detach => {
+                (Some((spec, root)), Request::Execute { .. })
+                    if self.files.options.detach && !spec.job.is_writer() =>
+                {
                     let sent = self.nodes.upload(&spec, &root, listener).await;
-                    sent.map_err(|error| self.left(error, statement, listener))?;
+                    sent.map_err(|error| self.give_up(error, statement, listener))?;
                     return Ok((Outcome::Answer(Answer::Detached(spec.job)), Vec::new()));
                 }
                 (Some((spec, root)), Request::Execute { .. }) if self.files.stores() => {
@@ -345,7 +358,7 @@ impl Connection {
                             self.files.job = None;
                             self.pending = Some(Pending { commits, ..Pending::default() });
                         }
-                        Err(error) => return Err(self.left(error, statement, listener)),
+                        Err(error) => return Err(self.give_up(error, statement, listener)),
                     }
                     since = Instant::now();
                 }
@@ -359,7 +372,7 @@ impl Connection {
                 since = Instant::now();
             }
             if since.elapsed() >= self.nodes.patience() {
-                return Err(self.left(self.nodes.unreachable(&why), statement, listener));
+                return Err(self.give_up(self.nodes.unreachable(&why), statement, listener));
             }
             listener.tell(Event::Again);
             tokio::time::sleep(PAUSE).await;
@@ -374,16 +387,21 @@ impl Connection {
         (self.end, self.has_belongings) = (None, false);
     }
 
-    /// Says how to go on with the job of a statement whose cluster can't be reached.
-    fn left(&self, error: Error, statement: Option<&Statement>, to: &dyn Listener) -> Error {
+    /// The error of a call that can't go on. Says how to go on with its job, if the cluster can't be reached.
+    fn give_up(&self, error: Error, statement: Option<&Statement>, to: &dyn Listener) -> Error {
         let is_query = matches!(statement, Some(Statement::Query(_) | Statement::Copy { .. }));
-        if let (Error::Unreachable(_), Some((spec, data))) = (&error, &self.files.job)
-            && (is_query || self.files.stores())
-        {
-            self.files.staging.iter().for_each(Staging::keep);
-            to.tell(Event::Left { job: spec.job, data });
+        let may_have_committed = self.pending.as_ref().is_some_and(|call| call.may_have_committed);
+        match (&error, &self.files.job) {
+            (Error::Unreachable(_), Some((spec, data))) if is_query || self.files.stores() => {
+                self.files.staging.iter().for_each(Staging::keep);
+                to.tell(Event::Left { job: spec.job, data });
+                error
+            }
+            // A job that has failed has stored nothing.
+            (Error::Ended(_), Some(_)) if self.files.stores() => error,
+            _ if may_have_committed => unknown_outcome(&error.diagnostic().message),
+            _ => error,
         }
-        error
     }
 
     /// An error of the session, with what only the client knows.
@@ -411,8 +429,8 @@ impl Connection {
         moves: bool,
         listener: &dyn Listener,
     ) -> Result<Ended, Error> {
-        let (is_new, is_bound) = (self.end.is_none(), self.is_bound());
-        let is_repeatable = self.preferences.idempotency_key.is_some();
+        let (is_bound, is_repeatable) =
+            (self.is_bound(), self.preferences.idempotency_key.is_some());
         let Self { nodes, files, end, pending, preferences, .. } = self;
         let pending = pending.get_or_insert_default();
         let end = match end {
@@ -432,10 +450,10 @@ impl Connection {
             data: data.into(),
             types,
             read,
-            detach,
+            detach: detach && matches!(request, Request::Execute { .. }),
             parameters,
             patience: nodes.patience(),
-            kept: self.kept.clone().filter(|_| is_new),
+            kept: self.kept.clone().filter(|_| !end.has_kept),
             has_failed: self.has_failed == Some(true),
         })));
         // The node has the script only if it admits the call.
@@ -477,6 +495,8 @@ impl Connection {
                 }
                 Some((ToClient::Returned(returned), rows)) => {
                     end.script = known.filter(|_| returned.outcome.is_ok());
+                    end.has_kept |=
+                        returned.standing.kept.is_some() || returned.standing.has_failed.is_some();
                     self.learn(returned.standing);
                     return Ok(Ended::Returned(returned.outcome.map_err(Error::from), rows));
                 }

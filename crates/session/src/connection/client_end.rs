@@ -16,14 +16,16 @@ pub(super) struct ClientEnd {
     line: Option<Line>,
     /// The last script that the node has got.
     pub(super) script: Option<Script>,
+    /// Whether the node has taken over what an earlier session has kept.
+    pub(super) has_kept: bool,
     message: Vec<u8>,
     rows: Arrived,
 }
 
 impl ClientEnd {
     pub(super) fn new(channel: Box<dyn Channel>) -> Self {
-        let (script, message, rows) = Default::default();
-        Self { line: Some(Line(channel)), script, message, rows }
+        let (script, has_kept, message, rows) = Default::default();
+        Self { line: Some(Line(channel)), script, has_kept, message, rows }
     }
 
     /// Returns whether the node may get it.

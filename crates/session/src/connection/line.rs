@@ -3,18 +3,22 @@
 
 use std::io::{Read, Write};
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::frame::Channel;
 use cortado_sdk::Error;
 use serde::Serialize;
 use tempfile::NamedTempFile;
+use tokio::time::timeout;
 
 use crate::results::csv::Csv;
 use crate::results::rows::Rows;
 use crate::results::temporary::{self, Charge};
 
 const PIECE_BYTES: u64 = Csv::MEMORY_BYTES;
+/// How long the other end may take no frame. A session keeps its turn and its reserved keys meanwhile.
+const SILENCE: Duration = Duration::from_secs(60);
 const IS_ROWS: u8 = 1;
 const IS_LAST: u8 = 2;
 
@@ -45,7 +49,7 @@ impl Line {
             let length = read.map_err(|source| Error::io("read", path, source))?;
             let is_last = (length as u64) < PIECE_BYTES;
             frame[0] |= if is_last { IS_LAST } else { 0 };
-            if !self.0.send(frame.into()).await {
+            if timeout(SILENCE, self.0.send(frame.into())).await != Ok(true) {
                 return Err(Error::unreachable("the connection of the session has ended"));
             }
             if is_last {

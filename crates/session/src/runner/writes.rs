@@ -130,6 +130,8 @@ impl Run<'_> {
         // Another session would finish the statement without this one's tables.
         let is_alone =
             self.cx.is_alone() && table.temporary.is_none() && !ready.sources.has_private;
+        // Nobody would get the rows of its `RETURNING`.
+        let is_alone = is_alone && self.cx.statement().is_none_or(|own| own.returning().is_none());
         let has_user = self.txn.port().is_some_and(|port| port.can_resume());
         let Some(rest) = self.cx.rest.filter(|_| is_alone && has_user && !plan.tables().is_empty())
         else {

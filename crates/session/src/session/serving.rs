@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{Assigned, Lifetime};
+use cortado_engine::sql::{Assigned, Lifetime, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::rights::Right;
 use cortado_sdk::{Error, Reply, requests};
@@ -49,7 +49,7 @@ impl Session {
         Box::pin(async move {
             client.begin_call(call.patience);
             let request = call.request.clone();
-            let script = match self.take_over(call).and(script) {
+            let script = match script.and_then(|script| self.take_over(call).map(|()| script)) {
                 Ok(script) => script,
                 Err(error) => return Ok(self.refuse(&error)),
             };
@@ -119,6 +119,14 @@ impl Session {
         script: &Script,
         client: &Client,
     ) -> Result<(Outcome, Option<Rows>), Error> {
+        if matches!(request, Request::Resume(_) | Request::TableOfJob(_) | Request::PlanReports(..))
+        {
+            // These end the transaction, or commit it.
+            if self.block.is_some() {
+                return Err(Error::coded(SqlState::IN_TRANSACTION, "end the transaction first"));
+            }
+            self.txn.begin_next();
+        }
         let answer = match request {
             Request::Execute { at, adopted } => {
                 self.txn.remote()?.adopted = adopted;
