@@ -1,6 +1,6 @@
 //! Worker threads: they run the engine's tasks ([`Task`]) for the driver.
 
-mod lanes;
+mod run_queue;
 
 use std::cell::Cell;
 use std::io;
@@ -17,8 +17,8 @@ use cortado_log::LogReader;
 use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
 
-pub use self::lanes::long_tasks;
-use self::lanes::{Lanes, Waiting, is_quick};
+pub use self::run_queue::long_tasks;
+use self::run_queue::{RunQueue, Waiting, is_quick};
 use crate::storage::crash_marker::AtWork;
 use crate::storage::scratch::ScratchSpace;
 use crate::system::priority::step_back;
@@ -32,10 +32,10 @@ const PLANNERS: usize = 3;
 /// The stack of each thread. Schemas are compiled by recursion. Only the pages that are used take memory.
 const STACK_BYTES: usize = 16 << 20;
 
-/// Pause between two looks for [guests](Lanes::guest).
+/// Pause between two looks for [guests](RunQueue::guest).
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Fixed pools of threads, each of which runs its tasks in the order of `lanes.rs`. Planning can't pause, so it has its own.
+/// Fixed pools of threads, each of which runs its tasks in the order of `run_queue.rs`. Planning can't pause, so it has its own.
 pub struct Workers {
     /// The tasks of jobs and statements. They take no thread of the other pools.
     jobs: Arc<Queue>,
@@ -51,7 +51,7 @@ pub struct Workers {
 }
 
 struct Queue {
-    lanes: Mutex<Lanes>,
+    tasks: Mutex<RunQueue>,
     news: Condvar,
 }
 
@@ -172,41 +172,41 @@ impl LogRecords {
 
 impl Queue {
     fn new(threads: usize) -> Arc<Self> {
-        Arc::new(Self { lanes: Mutex::new(Lanes::new(threads)), news: Condvar::new() })
+        Arc::new(Self { tasks: Mutex::new(RunQueue::new(threads)), news: Condvar::new() })
     }
 
     fn push(&self, id: u64, task: Task) {
-        lock(&self.lanes).push(id, task, Instant::now());
+        lock(&self.tasks).push(id, task, Instant::now());
         self.news.notify_one();
     }
 
     /// Waits for the next task; `None` once the queue is closed and empty.
     fn next(&self) -> Option<Waiting> {
-        let mut lanes = lock(&self.lanes);
+        let mut tasks = lock(&self.tasks);
         loop {
-            if let Some(task) = lanes.next(Instant::now()) {
+            if let Some(task) = tasks.next(Instant::now()) {
                 return Some(task);
             }
-            if lanes.closed {
+            if tasks.closed {
                 return None;
             }
-            lanes = self.news.wait(lanes).unwrap_or_else(PoisonError::into_inner);
+            tasks = self.news.wait(tasks).unwrap_or_else(PoisonError::into_inner);
         }
     }
 
     fn between(&self, slice: Slice) -> Option<Waiting> {
-        lock(&self.lanes).between(slice.reads, slice.account, Instant::now())
+        lock(&self.tasks).between(slice.reads, slice.account, Instant::now())
     }
 
     fn done(&self, id: u64, short: bool) {
-        lock(&self.lanes).done(id, Instant::now());
+        lock(&self.tasks).done(id, Instant::now());
         if !short {
             self.news.notify_one();
         }
     }
 
     fn close(&self) {
-        lock(&self.lanes).closed = true;
+        lock(&self.tasks).closed = true;
         self.news.notify_all();
     }
 }
@@ -304,11 +304,11 @@ fn admit_guests(pools: &[LogRecords]) {
     std::thread::scope(|scope| {
         while pools.iter().all(|pool| !pool.stopping.load(Ordering::Relaxed)) {
             for pool in
-                pools.iter().filter(|pool| lock(&pool.queue.lanes).has_guest(Instant::now()))
+                pools.iter().filter(|pool| lock(&pool.queue.tasks).has_guest(Instant::now()))
             {
                 let records = pool.clone();
                 let serve = move || {
-                    let next = || lock(&records.queue.lanes).guest(Instant::now());
+                    let next = || lock(&records.queue.tasks).guest(Instant::now());
                     std::iter::from_fn(next).for_each(|task| records.run(task));
                 };
                 // Without a thread, the task waits for the next look.

@@ -1,8 +1,8 @@
 //! The publishers of this node, one for each stream and client that posts events, and the places that bound the
 //! memory of their requests.
 //!
-//! Single live events of a stream with columns may take a lane instead: a publisher that all clients share. They do if clients post
-//! at the same time, or if a batch is slow. A lane is opened beside the requests, so none waits for that.
+//! Single live events of a stream with columns may take a publisher that all clients share instead. They do if clients post
+//! at the same time, or if a batch is slow. That one is opened beside the requests, so none waits for that.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -29,13 +29,13 @@ const REQUESTS: (usize, usize) = (8, 64);
 const LARGE_REQUESTS: (usize, usize) = (2, 4);
 /// Requests that wait for one publisher.
 const WAITING: usize = 1_024;
-/// How far an event in a lane may be ahead of the clock.
+/// How far an event of a shared publisher may be ahead of the clock.
 const AHEAD_MS: i64 = 1_000;
-/// The lanes of a stream.
-const LANES: usize = 3;
+/// The shared publishers of a stream.
+const SHARED: usize = 3;
 /// A publisher whose batch has taken so long is slow.
 const SLOW: Duration = Duration::from_millis(10);
-/// Clients that post within this time of each other share lanes.
+/// Clients that post within this time of each other share publishers.
 const TOGETHER: Duration = Duration::from_millis(5);
 /// They go on sharing for so long.
 const SHARED_FOR: Duration = Duration::from_secs(1);
@@ -100,14 +100,14 @@ struct Handle {
 enum Poster {
     /// A client, and whether it imports old data.
     Client(String, bool),
-    Lane(usize),
+    Shared(usize),
 }
 
 /// The last single event of a stream.
 struct Last {
     client: String,
     at: Instant,
-    /// Until then, clients share lanes.
+    /// Until then, clients share publishers.
     shared_until: Instant,
 }
 
@@ -144,13 +144,13 @@ impl Publishers {
         let (name, port) = match &key.1 {
             Poster::Client(client, true) => (format!("backfill:{client}@{node}"), port.clone()),
             Poster::Client(client, false) => (format!("http:{client}@{node}"), port.clone()),
-            Poster::Lane(lane) => (format!("http{}@{node}", lane + 1), port.clone()),
+            Poster::Shared(number) => (format!("http{}@{node}", number + 1), port.clone()),
         };
         let (naming, backfill) = (Naming::Numbered, route.backfill);
         let options = LiveOptions { name, naming, backfill, disorder_ms: DISORDER_MS };
         let live = Live::new(port, StreamPlan::clone(plan), options);
         let ((posts, posted), state) = (mpsc::channel(WAITING), Arc::default());
-        if matches!(key.1, Poster::Lane(_)) {
+        if matches!(key.1, Poster::Shared(_)) {
             let answer = oneshot::channel().0;
             let _ = posts.try_send(Post { offer: Offer::default(), answer });
         }
@@ -168,13 +168,13 @@ impl Publishers {
         {
             return own;
         }
-        for number in 0..LANES {
-            let lane = self.handle(route, Poster::Lane(number));
-            let state = *lock(&lane.state);
+        for number in 0..SHARED {
+            let shared = self.handle(route, Poster::Shared(number));
+            let state = *lock(&shared.state);
             if state.rules.is_none() {
                 break;
-            } else if !is_slow(state) || number + 1 == LANES {
-                return lane;
+            } else if !is_slow(state) || number + 1 == SHARED {
+                return shared;
             }
         }
         self.of(route)
@@ -247,7 +247,7 @@ impl Publishers {
     }
 }
 
-/// Whether all events are of about now. A lane has one watermark, which must not pass the events of a client that lags.
+/// Whether all events are of about now. A shared publisher has one watermark, which must not pass the events of a client that lags.
 fn are_live(batches: &[Events]) -> bool {
     let now_ms = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64);
     let mut times =

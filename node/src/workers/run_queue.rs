@@ -45,11 +45,11 @@ struct Running {
     id: u64,
     account: u64,
     since: Instant,
-    lane: Lane,
+    class: Class,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Lane {
+enum Class {
     Short,
     Long,
     Guest,
@@ -59,16 +59,16 @@ enum Lane {
 ///
 /// Short tasks (batches, single records) go first, because clients wait for them. Long tasks (folds,
 /// windows, results) leave one thread free, and run in slices. Between two of them their thread runs others
-/// ([`Lanes::between`]), so that a node with a single thread can acknowledge while it folds.
+/// ([`RunQueue::between`]), so that a node with a single thread can acknowledge while it folds.
 ///
 /// Batches can arrive without a pause for hours. Long tasks get half of the time then, so that results do
 /// not fall behind, and clients wait instead: one that has waited for [`PATIENCE`] is next.
 ///
-/// Within a lane, the account with the fewest running tasks is next. Once a task is [`LASTING`], an account without a running task
+/// Within a class, the account with the fewest running tasks is next. Once a task is [`LASTING`], an account without a running task
 /// does not wait for a thread: its task is a *guest*, with a thread of its own and little memory.
 ///
-/// The core bounds the lanes: the short one by the batches in flight, the long one by jobs and slots.
-pub(super) struct Lanes {
+/// The core bounds the short tasks by the batches in flight, and the long ones by jobs and slots.
+pub(super) struct RunQueue {
     short: VecDeque<Waiting>,
     long: VecDeque<Waiting>,
     running: Vec<Running>,
@@ -80,7 +80,7 @@ pub(super) struct Lanes {
     pub(super) closed: bool,
 }
 
-impl Lanes {
+impl RunQueue {
     pub(super) fn new(threads: usize) -> Self {
         Self {
             short: VecDeque::new(),
@@ -107,8 +107,8 @@ impl Lanes {
         let waited = self.waits_since.map(|since| now.saturating_duration_since(since));
         if waited.is_some_and(|waited| self.short.is_empty() || waited >= PATIENCE) {
             self.waits_since = None;
-            let task = self.take(Lane::Long, |_| true);
-            return self.begin(task, Lane::Long, now);
+            let task = self.take(Class::Long, |_| true);
+            return self.begin(task, Class::Long, now);
         }
         self.next_short(now)
     }
@@ -117,23 +117,23 @@ impl Lanes {
     /// short tasks run as long ones, it is no short one. It is of the same account: a small task may be costly, and only its own
     /// account has to wait for that.
     pub(super) fn between(&mut self, reads: u64, account: u64, now: Instant) -> Option<Waiting> {
-        if self.count(Lane::Short) < self.count(Lane::Long)
-            && let Some(task) = self.take(Lane::Short, |waiting| waiting.account == account)
+        if self.count(Class::Short) < self.count(Class::Long)
+            && let Some(task) = self.take(Class::Short, |waiting| waiting.account == account)
         {
-            return self.begin(Some(task), Lane::Short, now);
+            return self.begin(Some(task), Class::Short, now);
         }
         let is_smaller =
             |waiting: &Waiting| waiting.account == account && waiting.reads * SMALLER <= reads;
-        let task = self.take(Lane::Long, is_smaller);
-        self.begin(task, Lane::Long, now)
+        let task = self.take(Class::Long, is_smaller);
+        self.begin(task, Class::Long, now)
     }
 
     /// Whether a task needs a thread of its own.
     pub(super) fn has_guest(&self, now: Instant) -> bool {
-        let lasts = |task: &Running| task.lane != Lane::Guest && now >= task.since + LASTING;
+        let lasts = |task: &Running| task.class != Class::Guest && now >= task.since + LASTING;
         let is_starved =
             |waiting: &Waiting| self.running.iter().all(|task| task.account != waiting.account);
-        self.count(Lane::Guest) < GUESTS
+        self.count(Class::Guest) < GUESTS
             && self.running.iter().any(lasts)
             && self.short.iter().chain(&self.long).any(is_starved)
     }
@@ -144,9 +144,9 @@ impl Lanes {
         let served = Vec::from_iter(self.running.iter().map(|task| task.account));
         let is_starved = |waiting: &Waiting| !served.contains(&waiting.account);
         let mut guest =
-            self.take(Lane::Short, is_starved).or_else(|| self.take(Lane::Long, is_starved))?;
+            self.take(Class::Short, is_starved).or_else(|| self.take(Class::Long, is_starved))?;
         guest.task.divide_memory(2 * GUESTS);
-        self.begin(Some(guest), Lane::Guest, now)
+        self.begin(Some(guest), Class::Guest, now)
     }
 
     /// A task has ended.
@@ -156,33 +156,33 @@ impl Lanes {
     }
 
     fn next_short(&mut self, now: Instant) -> Option<Waiting> {
-        let task = self.take(Lane::Short, |_| true);
-        self.begin(task, Lane::Short, now)
+        let task = self.take(Class::Short, |_| true);
+        self.begin(task, Class::Short, now)
     }
 
-    /// Of the wanted tasks of a lane, the first one of an account with the fewest running tasks.
-    fn take(&mut self, lane: Lane, is_wanted: impl Fn(&Waiting) -> bool) -> Option<Waiting> {
-        let lane = if lane == Lane::Short { &mut self.short } else { &mut self.long };
+    /// Of the wanted tasks of a class, the first one of an account with the fewest running tasks.
+    fn take(&mut self, class: Class, is_wanted: impl Fn(&Waiting) -> bool) -> Option<Waiting> {
+        let queue = if class == Class::Short { &mut self.short } else { &mut self.long };
         let running = |account| self.running.iter().filter(|task| task.account == account).count();
-        let wanted = lane.iter().enumerate().filter(|(_, waiting)| is_wanted(waiting));
+        let wanted = queue.iter().enumerate().filter(|(_, waiting)| is_wanted(waiting));
         let (at, _) = wanted.min_by_key(|(_, waiting)| running(waiting.account))?;
-        lane.remove(at)
+        queue.remove(at)
     }
 
-    fn begin(&mut self, task: Option<Waiting>, lane: Lane, now: Instant) -> Option<Waiting> {
-        let running = |&Waiting { id, account, .. }| Running { id, account, since: now, lane };
+    fn begin(&mut self, task: Option<Waiting>, class: Class, now: Instant) -> Option<Waiting> {
+        let running = |&Waiting { id, account, .. }| Running { id, account, since: now, class };
         self.running.extend(task.as_ref().map(running));
         self.wait(now);
         task
     }
 
-    fn count(&self, lane: Lane) -> usize {
-        self.running.iter().filter(|task| task.lane == lane).count()
+    fn count(&self, class: Class) -> usize {
+        self.running.iter().filter(|task| task.class == class).count()
     }
 
     /// Begins or ends the wait of the first long task.
     fn wait(&mut self, now: Instant) {
-        let could_begin = self.count(Lane::Long) < self.most_long && !self.long.is_empty();
+        let could_begin = self.count(Class::Long) < self.most_long && !self.long.is_empty();
         self.waits_since = could_begin.then(|| self.waits_since.unwrap_or(now));
     }
 }

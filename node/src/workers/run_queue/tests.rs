@@ -58,25 +58,25 @@ fn id(task: Option<Waiting>) -> Option<u64> {
 #[test]
 fn short_tasks_go_first_and_long_ones_leave_a_thread_free() {
     let now = Instant::now();
-    let mut lanes = Lanes::new(2);
-    lanes.push(1, long(100), now);
-    lanes.push(2, long(100), now);
-    lanes.push(3, short(), now);
-    assert_eq!(id(lanes.next(now)), Some(3));
-    assert_eq!(id(lanes.next(now)), Some(1));
-    lanes.done(3, now);
+    let mut queue = RunQueue::new(2);
+    queue.push(1, long(100), now);
+    queue.push(2, long(100), now);
+    queue.push(3, short(), now);
+    assert_eq!(id(queue.next(now)), Some(3));
+    assert_eq!(id(queue.next(now)), Some(1));
+    queue.done(3, now);
     // The other thread takes no second long task: it stays free for short ones.
-    assert_eq!(id(lanes.next(now)), None);
-    lanes.push(4, short(), now);
-    lanes.push(5, short(), now);
-    assert_eq!(id(lanes.next(now)), Some(4));
+    assert_eq!(id(queue.next(now)), None);
+    queue.push(4, short(), now);
+    queue.push(5, short(), now);
+    assert_eq!(id(queue.next(now)), Some(4));
     // Without it, the next one would run between two slices.
-    assert_eq!(id(lanes.between(100, client_key("ann"), now)), None);
-    lanes.done(4, now);
-    assert_eq!(id(lanes.between(100, client_key("ann"), now)), Some(5));
-    lanes.done(5, now);
-    lanes.done(1, now);
-    assert_eq!(id(lanes.next(now)), Some(2));
+    assert_eq!(id(queue.between(100, client_key("ann"), now)), None);
+    queue.done(4, now);
+    assert_eq!(id(queue.between(100, client_key("ann"), now)), Some(5));
+    queue.done(5, now);
+    queue.done(1, now);
+    assert_eq!(id(queue.next(now)), Some(2));
 }
 
 #[test]
@@ -87,33 +87,33 @@ fn no_task_of_a_job_takes_a_thread_of_posts_and_look_ups() {
 
 #[test]
 fn an_account_waits_neither_for_the_queue_of_another_nor_for_its_lasting_task() {
-    let (now, mut lanes) = (Instant::now(), Lanes::new(2));
+    let (now, mut queue) = (Instant::now(), RunQueue::new(2));
     let tasks = [long(100), short(), short(), batch("bob", 200), stage("eve", 1), stage("eve", 1)];
-    (1..).zip(tasks).for_each(|(id, task)| lanes.push(id, task, now));
-    assert_eq!(id(lanes.next(now + PATIENCE)), Some(1));
-    assert_eq!(id(lanes.next(now + PATIENCE)), Some(4));
-    assert_eq!(id(lanes.between(100, client_key("ann"), now)), None);
-    assert_eq!(id(lanes.guest(now + LASTING / 2)), None);
+    (1..).zip(tasks).for_each(|(id, task)| queue.push(id, task, now));
+    assert_eq!(id(queue.next(now + PATIENCE)), Some(1));
+    assert_eq!(id(queue.next(now + PATIENCE)), Some(4));
+    assert_eq!(id(queue.between(100, client_key("ann"), now)), None);
+    assert_eq!(id(queue.guest(now + LASTING / 2)), None);
     let later = now + 2 * LASTING;
-    let guest = lanes.guest(later).unwrap();
+    let guest = queue.guest(later).unwrap();
     assert!(matches!((guest.id, guest.task), (5, Task::Stage { memory: 0x1_0000, .. })));
-    assert_eq!(id(lanes.guest(later)), None);
-    lanes.done(5, later);
-    assert_eq!(id(lanes.guest(later)), Some(6));
+    assert_eq!(id(queue.guest(later)), None);
+    queue.done(5, later);
+    assert_eq!(id(queue.guest(later)), Some(6));
 }
 
 /// A stream with more batches than the processors could map had no rows until they stopped.
 #[test]
 fn a_long_task_waits_only_for_a_while_for_short_ones_that_do_not_end() {
     let began = Instant::now();
-    let mut lanes = Lanes::new(1);
-    lanes.push(0, long(100), began);
-    lanes.push(1, long(100), began);
+    let mut queue = RunQueue::new(1);
+    queue.push(0, long(100), began);
+    queue.push(1, long(100), began);
     let order = (0..5).map(|step| {
         let now = began + step * PATIENCE / 2;
-        lanes.push(9, short(), now);
-        let Waiting { id, .. } = lanes.next(now).unwrap();
-        lanes.done(id, now);
+        queue.push(9, short(), now);
+        let Waiting { id, .. } = queue.next(now).unwrap();
+        queue.done(id, now);
         id
     });
     assert_eq!(order.collect::<Vec<_>>(), [9, 9, 0, 9, 1]);
@@ -123,14 +123,14 @@ fn a_long_task_waits_only_for_a_while_for_short_ones_that_do_not_end() {
 #[test]
 fn a_small_task_does_not_wait_for_the_end_of_a_large_one() {
     let now = Instant::now();
-    let mut lanes = Lanes::new(2);
+    let mut queue = RunQueue::new(2);
     for (id, bytes) in [(1, 8_000), (2, 1_001), (3, 1_000)] {
-        lanes.push(id, long(bytes), now);
+        queue.push(id, long(bytes), now);
     }
-    assert_eq!(id(lanes.next(now)), Some(1));
-    assert_eq!(id(lanes.between(8_000, client_key("ann"), now)), Some(3));
-    lanes.done(3, now);
-    assert_eq!(id(lanes.between(8_000, client_key("ann"), now)), None);
-    lanes.done(1, now);
-    assert_eq!(id(lanes.next(now)), Some(2));
+    assert_eq!(id(queue.next(now)), Some(1));
+    assert_eq!(id(queue.between(8_000, client_key("ann"), now)), Some(3));
+    queue.done(3, now);
+    assert_eq!(id(queue.between(8_000, client_key("ann"), now)), None);
+    queue.done(1, now);
+    assert_eq!(id(queue.next(now)), Some(2));
 }
