@@ -13,7 +13,8 @@ pub use cortado_session::{Answer, Kind, Options, Reading, Rows, Stage};
 use cortado_session::{Event, Listener, Script, lock};
 
 pub(crate) use self::backend::Backend;
-pub(crate) use self::port::{backup_session, connect, session_here};
+pub use self::port::backup_session;
+pub(crate) use self::port::{connect, session_here};
 use crate::{Cluster, Error};
 
 /// Runs statements. A transaction may span several calls, and is rolled back if the session is dropped.

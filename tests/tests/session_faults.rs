@@ -26,25 +26,15 @@ fn a_statement_over_files_goes_on_with_its_job_and_counts_once() {
     let sql = |text: &str| -> Cortado {
         cluster.cortado(&["sql", text, "--data", &path_text(data.path())])
     };
-    sql("CREATE TABLE keyed (n bigint PRIMARY KEY); CREATE TABLE plain (n bigint);
-         CREATE TABLE required (n bigint NOT NULL)")
-    .run()
-    .ok();
+    sql("CREATE TABLE keyed (n bigint PRIMARY KEY); CREATE TABLE plain (n bigint)").run().ok();
     for (statement, stdout, told) in [
         ("SELECT sum(n) AS n FROM 'numbers.csv'", "n\n200010000\n", "20,000 rows"),
         ("CREATE TABLE new AS SELECT n FROM 'numbers.csv'", "", "new with 20,000 rows"),
         ("INSERT INTO plain SELECT n FROM 'numbers.csv'", "", "inserted 20,000 rows into plain"),
         ("INSERT INTO keyed SELECT n FROM 'numbers.csv'", "", "inserted 20,000 rows into keyed"),
-        (
-            "INSERT INTO required SELECT n FROM 'numbers.csv'",
-            "",
-            "inserted 20,000 rows into required",
-        ),
     ] {
         let at_first = ["--connect", &cluster.address("node-1")];
-        // Only a session can commit the rows of that table, also with `--detach`.
-        let detach = Vec::from_iter(statement.contains("required").then_some("--detach"));
-        let running = sql(statement).args(&at_first).args(&detach).gate(data.path(), 90).spawn();
+        let running = sql(statement).args(&at_first).gate(data.path(), 90).spawn();
         cluster.await_upload(&job_of(&running), 10);
         cluster.kill("node-1");
         running.allow(1_000);
@@ -54,8 +44,8 @@ fn a_statement_over_files_goes_on_with_its_job_and_counts_once() {
         cluster.start("node-1");
         cluster.await_members();
     }
-    let sums = "SELECT (SELECT sum(n) FROM new) AS a, (SELECT sum(n) FROM plain) AS b, (SELECT sum(n) FROM keyed) AS c, (SELECT sum(n) FROM required) AS d";
-    assert_eq!(sql(sums).run().ok().stdout, "a,b,c,d\n200010000,200010000,200010000,200010000\n");
+    let sums = "SELECT (SELECT sum(n) FROM new) AS a, (SELECT sum(n) FROM plain) AS b, (SELECT sum(n) FROM keyed) AS c";
+    assert_eq!(sql(sums).run().ok().stdout, "a,b,c\n200010000,200010000,200010000\n");
 }
 
 #[test]

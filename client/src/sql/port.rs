@@ -37,7 +37,8 @@ pub(crate) fn connect(cluster: Arc<Cluster>, options: Options) -> Connection {
 }
 
 /// A session in this process for the steps of a backup or a restore. It takes an admin, and runs no statement of a user.
-pub(crate) fn backup_session(cluster: Arc<Cluster>) -> Session {
+#[must_use]
+pub fn backup_session(cluster: Arc<Cluster>) -> Session {
     let port = Arc::new(SessionPort(cluster, Mutex::default()));
     Session::new(port, Arc::new(FilesAndObjects), Arc::default(), Options::default())
 }

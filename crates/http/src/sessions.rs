@@ -128,16 +128,9 @@ impl Served {
             }
             returned
         };
-        match end.attend(run).await {
-            Ok(Some(returned)) => {
-                let returned = returned?;
-                self.permit.wait_for_client(returned.bytes(), end.give(returned)).await?;
-            }
-            Ok(None) => end.cancel(&mut self.session).await?,
-            Err(gone) => {
-                end.abandon(&mut self.session).await;
-                return Err(gone);
-            }
+        let attended = end.attend(run).await;
+        if let Some(returned) = end.settle(attended, &mut self.session).await?.transpose()? {
+            self.permit.wait_for_client(returned.bytes(), end.give(returned)).await?;
         }
         self.permit.end().await;
         Ok(())

@@ -30,6 +30,8 @@ use crate::lock::lock;
 use crate::results::rows::{Rows, RowsHead};
 use crate::shares::Share;
 
+/// After so long without an answer, a session tells its client, which may try another node. That outlasts an election.
+pub(crate) const STALL: Duration = Duration::from_secs(3);
 /// How long a client has to agree to a change. The session may have reserved keys meanwhile.
 const CONSENT_TIME: Duration = Duration::from_secs(10);
 

@@ -23,7 +23,7 @@ use futures_util::future::BoxFuture;
 use tokio::runtime::Builder;
 use tokio::time::Instant;
 
-use crate::client::{Client, Told, takes_effect};
+use crate::client::{Client, STALL, Told, takes_effect};
 use crate::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 /// How long a request is repeated while the cluster is not available.
@@ -34,8 +34,6 @@ pub const STATUS_WAIT: Duration = Duration::from_secs(1);
 const MEMORY: usize = 16 << 20;
 /// The stack of a session's thread, which the planner uses, too.
 pub const STACK_BYTES: usize = cortado_engine::STACK_BYTES + (8 << 20);
-/// After so long without an answer, a session tells its client, which may try another node. That outlasts an election.
-const STALL: Duration = Duration::from_secs(3);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 

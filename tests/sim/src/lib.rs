@@ -31,6 +31,7 @@ mod losing;
 mod loss;
 mod maps;
 mod meter;
+mod moving;
 mod net;
 mod node;
 mod opening;

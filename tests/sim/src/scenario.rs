@@ -82,6 +82,8 @@ pub struct Scenario {
     pub grants: bool,
     /// Whether a client repeats events that get the time of their arrival.
     pub arrivals: bool,
+    /// Whether a client runs changes in sessions that break.
+    pub moves: bool,
     /// The clock of one node that is far off. A client then checks that it destroys nothing.
     pub wrong_clock: Option<WrongClock>,
     /// Whether the writers change streams, too.
@@ -205,6 +207,7 @@ impl Scenario {
             metering: None,
             grants: false,
             arrivals: false,
+            moves: false,
             wrong_clock: None,
             moments: 0.0,
             hesitation: None,

@@ -27,6 +27,7 @@ use crate::granting::granter;
 use crate::hosted::{Call, Host, Returned, START_MS, owner_of};
 use crate::job::{Habits, JobClient};
 use crate::loss;
+use crate::moving::mover;
 use crate::net::Net;
 use crate::node::{DiskCopy, SimNode, SimRecords};
 use crate::outcome::{Outcome, Upgraded};
@@ -194,6 +195,7 @@ impl World {
         );
         clients
             .extend(scenario.arrivals.then(|| Actor::Hosted(Box::new(repeater(scenario.nodes)))));
+        clients.extend(scenario.moves.then(|| Actor::Hosted(Box::new(mover(scenario.nodes)))));
         clients.extend(
             scenario.wrong_clock.map(|wrong| Actor::Hosted(Box::new(wrong.user(scenario.nodes)))),
         );

@@ -667,6 +667,13 @@ fn an_event_without_a_time_counts_once_at_the_time_of_its_first_arrival() {
 }
 
 #[test]
+fn a_change_counts_once_although_its_sessions_break() {
+    for seed in 0..25 {
+        run(seed, Scenario::with_moves(seed));
+    }
+}
+
+#[test]
 fn a_grant_and_a_revocation_hold_for_the_next_statement_at_any_node() {
     for seed in 0..30 {
         run(seed, Scenario::with_grants(seed));

@@ -5,8 +5,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::rc::Rc;
 use std::time::Duration;
 
-use cortado::sql::{Options, Session};
+use cortado_client::sql::backup_session;
 use cortado_sdk::ambient::{self, Ambient};
+use cortado_session::Script;
 use serde_json::{Value, json};
 use tests::cluster::{Cortado, Postgres, Released, path_text, wait_for};
 
@@ -64,8 +65,12 @@ fn repeat_on_the_same_day(cluster: &Released) {
     let text = std::fs::read_to_string(cluster.path("inputs/once.sql")).unwrap();
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let client = cortado::Cluster::from_folder(&cluster.dir()).unwrap();
-        let session = Session::new(client.into(), Options::default());
-        session.idempotent(Some("once".into())).run(&text).await.unwrap();
+        // Only a session in this process has that clock.
+        let mut session = backup_session(client.into()).idempotent(Some("once".into()));
+        let script = Script::parse(&text).unwrap();
+        for at in 0..script.statements().len() {
+            session.execute(&script, at, &()).await.unwrap();
+        }
     });
 }
 

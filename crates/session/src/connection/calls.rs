@@ -20,13 +20,12 @@ use cortado_protocol::job::JobStatus;
 use cortado_sdk::requests::status_after;
 use cortado_sdk::{Error, Reply};
 use futures_util::future::BoxFuture;
-use tokio::time::Instant;
 
 use super::client_end::ClientEnd;
 use super::files::{ClientFiles, prepared};
 use crate::client::failure::Failure;
 use crate::client::step::Step;
-use crate::client::{Question, Told};
+use crate::client::{Question, STALL, Told};
 use crate::files::Options;
 use crate::files::finder::Finder;
 use crate::files::staging::Staging;
@@ -41,6 +40,8 @@ use crate::script::Script;
 use crate::statements::queries::Planned;
 use crate::statements::tables::job_rows;
 
+/// A call that loses so many sessions may be what ends their nodes.
+const LOSSES: usize = 5;
 /// Pause before the next node is tried.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -82,7 +83,8 @@ struct Pending {
 /// How one session has ended a call.
 enum Ended {
     Returned(Result<Outcome, Error>, Vec<Csv>),
-    /// For this reason.
+    /// The client has left it, because its node gets no answer for this reason.
+    Stalled(String),
     Lost(String),
 }
 
@@ -298,12 +300,11 @@ impl Connection {
         let commits = statement.is_some_and(|statement| {
             *statement == Statement::Commit || statement.is_change() && !self.is_in_transaction()
         });
-        let (mut since, mut moves) = (Instant::now(), false);
+        let (mut patience, mut losses, mut moves) = (self.nodes.patience(), 0, false);
         self.pending = Some(Pending { commits, ..Pending::default() });
         loop {
-            let began = Instant::now();
             let was_in_doubt = self.pending.as_ref().is_some_and(|call| call.may_have_committed);
-            let ended = self.exchange(&request, script, moves, listener).await;
+            let ended = self.exchange(&request, script, (moves, patience), listener).await;
             let pending = self.pending.get_or_insert_default();
             let (may_have_committed, own_error) =
                 (pending.may_have_committed, pending.own_error.take());
@@ -322,7 +323,14 @@ impl Connection {
                 Ok(Ended::Returned(Err(error), _)) => {
                     return Err(self.worded(error, own_error, script));
                 }
-                Ok(Ended::Lost(why)) if !self.is_bound() => why,
+                Ok(Ended::Stalled(why)) => {
+                    patience -= STALL;
+                    why
+                }
+                Ok(Ended::Lost(why)) if !self.is_bound() => {
+                    losses += 1;
+                    why
+                }
                 Ok(Ended::Lost(why)) => {
                     let error = lost_session(&why, self.is_in_transaction(), self.has_belongings);
                     self.lose(statement);
@@ -360,7 +368,6 @@ impl Connection {
                         }
                         Err(error) => return Err(self.give_up(error, statement, listener)),
                     }
-                    since = Instant::now();
                 }
                 (_, Request::Execute { .. }) if !is_repeatable => {
                     return Err(unknown_outcome(&why));
@@ -368,10 +375,7 @@ impl Connection {
                 (job, Request::Execute { adopted, .. }) => *adopted = job.map(|(spec, _)| spec.job),
                 _ => {}
             }
-            if began.elapsed() > self.nodes.patience() {
-                since = Instant::now();
-            }
-            if since.elapsed() >= self.nodes.patience() {
+            if losses == LOSSES {
                 return Err(self.give_up(self.nodes.unreachable(&why), statement, listener));
             }
             listener.tell(Event::Again);
@@ -426,7 +430,7 @@ impl Connection {
         &mut self,
         request: &Request,
         script: Option<&Script>,
-        moves: bool,
+        (moves, patience): (bool, Duration),
         listener: &dyn Listener,
     ) -> Result<Ended, Error> {
         let (is_bound, is_repeatable) =
@@ -452,7 +456,7 @@ impl Connection {
             read,
             detach: detach && matches!(request, Request::Execute { .. }),
             parameters,
-            patience: nodes.patience(),
+            patience,
             kept: self.kept.clone().filter(|_| !end.has_kept),
             has_failed: self.has_failed == Some(true),
         })));
@@ -474,8 +478,11 @@ impl Connection {
             };
             match received {
                 None => return gone(),
-                Some((ToClient::Told(Told::Stalled(why)), _)) if can_move => {
-                    return Ok(Ended::Lost(why));
+                // The last session says best why there is no answer.
+                Some((ToClient::Told(Told::Stalled(why)), _))
+                    if can_move && patience > 2 * STALL =>
+                {
+                    return Ok(Ended::Stalled(why));
                 }
                 Some((ToClient::Told(Told::Stalled(_)) | ToClient::Cancelled(..), _)) => {}
                 Some((ToClient::Told(Told::Step(step)), _)) => {

@@ -47,6 +47,7 @@ impl NodeEnd {
     ) -> Result<(Call, Option<Share>, usize), Error> {
         loop {
             let received = tokio::select! {
+                biased;
                 received = Self::receive(&mut self.line, &mut self.partial, &self.client) => received?,
                 // The renewal of a lease may stall, which concerns no statement.
                 _ = self.queue.recv() => continue,
@@ -61,7 +62,7 @@ impl NodeEnd {
         }
     }
 
-    /// Does the work of a call. `None` if the client gives it up: then call [`NodeEnd::cancel`].
+    /// Does the work of a call. `None` if the client gives it up. Pass the outcome to [`NodeEnd::settle`].
     ///
     /// # Errors
     /// If the client is gone.
@@ -100,24 +101,30 @@ impl NodeEnd {
         self.line.send(&ToClient::Returned(returned.into())).await
     }
 
-    /// Cancels the job of the statement that the client has given up.
+    /// Cancels the job of a call that has not ended, unless its client is gone and can go on with that job.
     ///
     /// # Errors
     /// If the client is gone.
-    pub async fn cancel(&mut self, session: &mut Session) -> Result<(), Error> {
+    pub async fn settle<T>(
+        &mut self,
+        attended: Result<Option<T>, Error>,
+        session: &mut Session,
+    ) -> Result<Option<T>, Error> {
+        match attended {
+            Ok(None) => self.cancel(session).await?,
+            // Nobody could hear of a failure, and the nodes drop what has no owner.
+            Err(_) if !self.client.has_job() => drop(session.cancel().await),
+            _ => {}
+        }
+        attended
+    }
+
+    async fn cancel(&mut self, session: &mut Session) -> Result<(), Error> {
         // The statement may have ended meanwhile, but the client has not seen that.
         session.fail_transaction();
         let status = session.cancel().await.map_err(|error| Failure::from(&error));
         while self.queue.try_recv().is_ok() {}
         self.line.send(&ToClient::Cancelled((status, session.standing()).into())).await
-    }
-
-    /// Cancels the job of a statement whose client is gone, unless that client can go on with it.
-    pub async fn abandon(&self, session: &mut Session) {
-        if !self.client.has_job() {
-            // Nobody could hear of a failure, and the nodes drop what has no owner.
-            let _ = session.cancel().await;
-        }
     }
 
     async fn tell(&mut self, told: Told, rows: &[Rows]) -> Result<(), Error> {

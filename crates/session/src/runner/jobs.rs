@@ -47,7 +47,6 @@ pub(crate) async fn detach_job(
     job: &Job,
     purpose: Purpose,
 ) -> Result<Answer, Error> {
-    run.txn.check_own_job()?;
     if run.cx.env.max_rejects.needs_count() {
         let message = "nobody counts the rejected rows of a detached job; run it without --detach, or with --max-rejects 0 or 100%";
         return Err(Error::bad_input(message.to_owned()));

@@ -79,6 +79,7 @@ pub(super) async fn run_query(
     if run.cx.env.options.detach {
         let ready = run.ready(PLAN, work).await?;
         ready.check_public()?;
+        run.txn.check_own_job()?;
         let job = run.job_of(ready, false).await?;
         return detach_job(run, &job, Purpose::Query).await;
     }

@@ -140,6 +140,10 @@ impl Port for SessionPort {
         Box::pin(async move { Ok(port.send(header, payload).await?) })
     }
 
+    fn can_resume(&self) -> bool {
+        self.inside.can_resume()
+    }
+
     fn prefers_nodes(&self) -> bool {
         chance(self.percent_on_nodes)
     }

@@ -48,6 +48,12 @@ impl Scenario {
         scenario
     }
 
+    /// The faults of a seed, and a client whose sessions break.
+    #[must_use]
+    pub fn with_moves(seed: u64) -> Self {
+        Self { grants: false, moves: true, ..Self::with_grants(seed) }
+    }
+
     /// The faults of a seed in a cluster of at least three nodes, of which one has a wrong clock. All others are right, and no
     /// node leaves, so that they stay a majority.
     #[must_use]
