@@ -133,11 +133,13 @@ impl<'o> Files<'o> {
         machine: &mut Machine,
         to: &mut Catalog,
     ) -> Result<(), Error> {
-        let path = machine.copy(self.options, &pattern).await?.unwrap_or_else(|| pattern.clone());
+        let Options { data, temporary, .. } = self.options;
+        let path =
+            machine.copy(&pattern, data, temporary).await?.unwrap_or_else(|| pattern.clone());
         self.found.retain(|earlier| earlier.written != pattern);
         self.found.push(Pattern { written: pattern, path, depth, found: Discovered::default() });
         let patterns = self.found.iter().map(|file| file.path.clone()).collect();
-        let (root, below) = machine.locate(&self.options.data, patterns).await?;
+        let (root, below) = machine.locate(data, patterns).await?;
         let root = PathBuf::from(root);
         for (Pattern { written, depth, found, .. }, pattern) in self.found.iter_mut().zip(below) {
             if root == self.root && found.table.pattern == pattern {

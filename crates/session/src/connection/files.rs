@@ -63,7 +63,9 @@ impl ClientFiles {
         let Self { options, machine, .. } = self;
         match question {
             Question::Consent => json(()),
-            Question::Copy(pattern) => json(machine.copy(options, &pattern).await?),
+            Question::Copy(pattern) => {
+                json(machine.copy(&pattern, &options.data, &options.temporary).await?)
+            }
             Question::Locate(patterns) => json(machine.locate(&options.data, patterns).await?),
             Question::Discover { root, pattern, options, types, depth } => {
                 json(machine.discover(root.into(), pattern, options, types, depth).await?)

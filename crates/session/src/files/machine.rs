@@ -9,7 +9,6 @@ use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
-use super::Options;
 use super::finder::Finder;
 use super::pipes::Pipes;
 use crate::client::{Client, Question};
@@ -38,13 +37,13 @@ impl Machine {
         }
     }
 
-    /// The pattern of the copy, if a pattern names a pipe or remote objects.
+    /// The pattern of the copy in `temporary`, if a pattern in `data` names a pipe or remote objects.
     pub(crate) async fn copy(
         &mut self,
-        options: &Options,
         pattern: &str,
+        data: &Path,
+        temporary: &Path,
     ) -> Result<Option<String>, Error> {
-        let Options { data, temporary, .. } = options;
         match self {
             Self::Own(finder, pipes) if pattern.contains("://") => {
                 pipes.download(pattern, &**finder, temporary).await.map(Some)
