@@ -164,6 +164,10 @@ fn ctrl_c_cancels_the_job_and_frees_the_name_of_its_table() {
         assert_eq!(running.wait_at_gate().exits(130, &[&told]).stdout, "");
         assert_eq!(cluster.status(&job)["state"], "cancelled");
     }
+    let script = "CREATE TABLE u (n int); INSERT INTO u SELECT n FROM 'numbers.csv'; DROP TABLE u";
+    let (mut running, _) = held(&cluster, &data, script);
+    running.signal(Signal::INT);
+    running.wait_at_gate().exits(130, &["stopped at statement 2 of 3: INSERT INTO u"]);
     cluster.cortado(&["sql", "CREATE TABLE t AS SELECT 1 AS a"]).run().exits(0, &["with 1 row"]);
 }
 

@@ -150,6 +150,13 @@ impl Command {
                 answer = self.session.execute(script, at, &progress) => Ok(answer),
             };
             progress.finish();
+            let count = script.statements().len();
+            if count > 1 && matches!(answer, Err(_) | Ok(Err(Error::Unreachable(_)))) {
+                let (number, outline) = (at + 1, script.outline(at));
+                output::note(&format!(
+                    "the script has stopped at statement {number} of {count}: {outline}"
+                ));
+            }
             let answer = match answer {
                 Ok(answer) => answer.inspect_err(|error| tell_code(error, self.output))?,
                 Err(interruption) => return Err(self.cancel(interruption).await),
