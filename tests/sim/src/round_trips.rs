@@ -26,13 +26,13 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(600);
 ///
 /// # Errors
 /// If a statement fails.
-pub fn round_trips(seed: u64, node: usize, script: &str) -> Result<Vec<u32>, String> {
+pub fn round_trips(seed: u64, node: usize, role: Role, script: &str) -> Result<Vec<u32>, String> {
     let script = Script::parse(script).map_err(|error| error.to_string())?;
     let counts = Rc::new(RefCell::new(Vec::new()));
     let counted = Rc::clone(&counts);
     let program = async move |machine: Machine| {
-        let inside = Inside::new(machine.connect(Some(node)), Caller::new("timer", Role::Client));
-        let mut session = SessionPort::new(inside).into_session().served();
+        let inside = Inside::new(machine.connect(Some(node)), Caller::new("timer", role));
+        let mut session = SessionPort::new(inside.for_session(None)).into_session().served();
         for at in 0..script.statements().len() {
             tokio::time::sleep(PAUSE).await;
             machine.tell(script.outline(at));

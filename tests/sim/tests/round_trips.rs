@@ -1,5 +1,7 @@
 //! Between zones, round trips decide how long a statement takes. Loopback hides them, so the simulator counts them.
 
+use cortado_protocol::rights::Role;
+
 const SETUP: &str = "
     CREATE STREAM usage (id text PRIMARY KEY, time timestamptz, subject text, cost numeric) WITH (time = 'time');
     CREATE TABLE credits (subject text PRIMARY KEY, balance numeric);
@@ -12,10 +14,14 @@ fn assert_takes_at_most(most: u32, statement: &str) {
 }
 
 fn assert_takes_at_most_after(setup: &str, most: u32, statement: &str) {
+    assert_role_takes_at_most(Role::Client, setup, most, statement);
+}
+
+fn assert_role_takes_at_most(role: Role, setup: &str, most: u32, statement: &str) {
     let numbered = (0..7).map(|number| statement.replace('#', &number.to_string()) + ";");
     let script = setup.to_owned() + &String::from_iter(numbered);
     let counts = [0, 1, 2].map(|node| {
-        *sim::round_trips(1, node, &script)
+        *sim::round_trips(1, node, role, &script)
             .expect("the script runs")
             .last_chunk::<5>()
             .expect("five counts")
@@ -33,7 +39,10 @@ fn a_query_by_key() {
 fn a_total() {
     let view = "CREATE MATERIALIZED VIEW totals AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL;";
     let total = "SELECT sum(cost) FROM totals WHERE subject = 'customer #'";
-    assert_takes_at_most_after(&[SETUP, view].concat(), 3, total);
+    assert_role_takes_at_most(Role::Admin, &[SETUP, view].concat(), 3, total);
+    // A client's rights need the list of the catalog. That shares a round with the cut once the node knows the look-up.
+    let earlier = ["first", "second"].map(|name| total.replace("customer #", name) + ";").concat();
+    assert_takes_at_most_after(&[SETUP, view, &earlier].concat(), 3, total);
 }
 
 #[test]
