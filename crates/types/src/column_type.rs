@@ -1,4 +1,4 @@
-//! The types of values. Each has its entry in `definition.rs`.
+//! The types of values. `definition.rs` has their names, their ranges and their texts.
 
 use std::fmt;
 
@@ -111,7 +111,7 @@ pub struct Field {
 /// `{}` is the name in TOML plans and stored formats. `{:#}` is the name in SQL, as `DESCRIBE` shows it.
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let definition = self.definition();
+        let (name, shown) = self.names();
         match (self, f.alternate()) {
             (Self::Array(element), _) => {
                 Self::from(*element).fmt(f).and_then(|()| f.write_str("[]"))
@@ -119,11 +119,11 @@ impl fmt::Display for Type {
             (Self::Decimal(scale) | Self::Quotient(scale), true) => {
                 write!(f, "decimal({MAX_DIGITS}, {scale})")
             }
-            (_, true) => f.write_str(definition.shown),
+            (_, true) => f.write_str(shown),
             (Self::Decimal(scale) | Self::Quotient(scale) | Self::Numeric(scale @ 1..), false) => {
-                write!(f, "{}({scale})", definition.name)
+                write!(f, "{name}({scale})")
             }
-            (_, false) => f.write_str(definition.name),
+            (_, false) => f.write_str(name),
         }
     }
 }

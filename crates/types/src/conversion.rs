@@ -66,8 +66,6 @@ impl Type {
             (Self::Timestamp, Cell::Number(time), Some(zone)) => {
                 zoned::write(time as i64, zone, out)
             }
-            (Self::LocalTimestamp, Cell::Number(time), _) => zoned::write_local(time as i64, out),
-            (Self::Time, Cell::Number(nanos), _) => zoned::write_clock(nanos as i64, out),
             (Self::Float, Cell::Number(packed), _) => {
                 out.extend(postgres::float_text(float::unpack(packed as i64)).bytes())
             }

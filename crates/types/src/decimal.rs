@@ -1,7 +1,9 @@
 //! Reads decimals in any spelling: exponents, up to 38 digits, decimal comma, groups of thousands.
 //! Columns use it for what the fast paths of [`crate::number`] do not read.
 
-use crate::number::{NumberError, Spelling, parse_decimal, power_of_ten, unusual_negative};
+use crate::number::{
+    NumberError, Spelling, parse_decimal, power_of_ten, split_sign, unusual_negative,
+};
 
 /// Most digits of a decimal: the whole ones and the fractional ones together.
 pub const MAX_DIGITS: u8 = 38;
@@ -144,11 +146,7 @@ pub(crate) fn plain_spelling(field: &[u8], spelling: Spelling) -> Result<Vec<u8>
 
 /// Reads the digits after the `e`, at least one. An exponent beyond all numbers is still a number.
 pub(crate) fn parse_exponent(text: &[u8]) -> Result<i64, NumberError> {
-    let (negative, digits) = match text {
-        [b'-', rest @ ..] => (true, rest),
-        [b'+', rest @ ..] => (false, rest),
-        rest => (false, rest),
-    };
+    let (negative, digits) = split_sign(text);
     if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
         return Err(NumberError::Malformed);
     }

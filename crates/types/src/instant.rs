@@ -80,7 +80,7 @@ pub const fn to_unix_ms(instant: i64) -> i64 {
 }
 
 /// Appends a time as `2024-01-01 10:06:50`, with a fraction if it has one.
-pub(crate) fn write(instant: i64, out: &mut Vec<u8>) {
+pub fn write(instant: i64, out: &mut Vec<u8>) {
     let (day, nanos) = parts(instant);
     calendar::write_date(day, out);
     out.push(b' ');

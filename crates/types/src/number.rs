@@ -68,6 +68,15 @@ impl Spelling {
     }
 }
 
+/// Whether a number begins with a minus, and what follows its sign.
+#[inline]
+pub(crate) fn split_sign(field: &[u8]) -> (bool, &[u8]) {
+    match field {
+        [b'-', rest @ ..] => (true, rest),
+        [b'+', rest @ ..] | rest => (false, rest),
+    }
+}
+
 /// The rest of a number that is negative, as spreadsheets and accounting programs write some: with a typographic
 /// minus (`−3`), in brackets or with the minus behind it.
 pub(crate) fn unusual_negative(field: &[u8]) -> Option<&[u8]> {
@@ -136,11 +145,7 @@ pub fn parse_eight<const POINT: u8>(eight: [u8; 8], len: usize, scale: u8) -> Op
 /// Reads a decimal with `scale` fractional digits as its mantissa. With scale 0 it reads whole
 /// numbers, including those exported as `1038745.0`.
 pub fn parse_decimal(field: &[u8], scale: u8) -> Result<i64, NumberError> {
-    let (negative, digits) = match field {
-        [b'-', rest @ ..] => (true, rest),
-        [b'+', rest @ ..] => (false, rest),
-        rest => (false, rest),
-    };
+    let (negative, digits) = split_sign(field);
     let mut value = 0i64;
     let mut whole = 0;
     while let Some(digit) = digits.get(whole).map(|b| b.wrapping_sub(b'0'))

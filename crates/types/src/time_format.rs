@@ -96,9 +96,7 @@ impl TimeFormat {
         match text {
             "unix" => return Ok(Self::Unix { scale: 0 }),
             "unix_ms" => return Ok(Self::Unix { scale: 3 }),
-            _ if text.len() > PATTERN_BYTES => {
-                return Err(FormatError::TooLong);
-            }
+            _ if text.len() > PATTERN_BYTES => return Err(FormatError::TooLong),
             _ => {}
         }
         let mut items = Vec::new();
@@ -252,11 +250,7 @@ impl<'f> Parsed<'f> {
             Item::Hour | Item::HalfDayHour => self.clock.hour = self.number(1, 2)?,
             Item::Minute => self.clock.minute = self.number(1, 2)?,
             Item::Second => self.clock.second = self.number(1, 2)?,
-            Item::Fraction => {
-                let len = self.rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-                self.clock.nanos = calendar::fraction(&self.rest[..len])?;
-                self.rest = &self.rest[len..];
-            }
+            Item::Fraction => self.clock.nanos = calendar::fraction(self.take(u8::is_ascii_digit))?,
             Item::Noon => {
                 let (word, rest) = self.rest.split_at_checked(2)?;
                 self.afternoon = Some(match &word.to_ascii_lowercase()[..] {
@@ -269,23 +263,20 @@ impl<'f> Parsed<'f> {
             Item::Offset => {
                 // It reaches as far as its characters do.
                 let of_offset = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-:".contains(byte);
-                let len = self.rest.iter().take_while(|byte| of_offset(byte)).count();
-                if len == 0 {
-                    return None;
-                }
-                self.clock.offset = Some(instant::parse_offset(&self.rest[..len])?);
-                self.rest = &self.rest[len..];
+                self.clock.offset = Some(instant::parse_offset(self.take(of_offset))?);
             }
-            Item::Blank => {
-                let trimmed = self.rest.trim_ascii_start();
-                if trimmed.len() == self.rest.len() {
-                    return None;
-                }
-                self.rest = trimmed;
-            }
+            Item::Blank => _ = self.take(u8::is_ascii_whitespace).first()?,
             Item::Byte(byte) => self.rest = self.rest.strip_prefix(&[byte])?,
         }
         Some(())
+    }
+
+    /// Takes the next bytes, as far as they belong together.
+    fn take(&mut self, belongs: impl Fn(&u8) -> bool) -> &'f [u8] {
+        let len = self.rest.iter().take_while(|byte| belongs(byte)).count();
+        let (taken, rest) = self.rest.split_at(len);
+        self.rest = rest;
+        taken
     }
 
     /// Reads a number of `least` to `most` digits.
@@ -302,14 +293,11 @@ impl<'f> Parsed<'f> {
 
     /// Reads the English name of a month, whole or its first three letters, in any case.
     fn month_name(&mut self) -> Option<u32> {
-        let len = self.rest.iter().take_while(|byte| byte.is_ascii_alphabetic()).count();
-        let (word, rest) = self.rest.split_at(len);
+        let word = self.take(u8::is_ascii_alphabetic);
         let is = |month: &&[u8]| {
             word.eq_ignore_ascii_case(month) || word.eq_ignore_ascii_case(&month[..3])
         };
-        let month = MONTHS.iter().position(is)?;
-        self.rest = rest;
-        Some(month as u32 + 1)
+        Some(MONTHS.iter().position(is)? as u32 + 1)
     }
 }
 

@@ -3,8 +3,7 @@
 use jiff::tz::TimeZone;
 
 use crate::instant::{self, Days};
-use crate::time_format::FormatError;
-use crate::time_format::TimeFormat;
+use crate::time_format::{FormatError, TimeFormat};
 
 /// A format of times, and the zone of those without an offset.
 #[derive(Clone, Debug)]
@@ -28,7 +27,6 @@ impl TimeReader {
     #[must_use]
     pub fn unix_ms(&self, text: &[u8]) -> Option<i64> {
         let time = self.format.timestamp(text, &mut Days::default(), self.zone.as_ref())?;
-        let (day, nanos) = instant::parts(time);
-        Some(day * 86_400_000 + nanos / 1_000_000)
+        Some(instant::to_unix_ms(time))
     }
 }

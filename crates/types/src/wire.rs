@@ -21,9 +21,6 @@ pub enum DeltaError {
     /// The result of an aggregate has too many digits.
     #[error("{}", too_large())]
     TooLarge,
-    /// Not used: `FinalError::Rows` shows the group.
-    #[error("'having' of query {0} can't be computed for a group")]
-    Having(usize),
 }
 
 /// What [`DeltaError::TooLarge`] says.
@@ -148,6 +145,13 @@ impl Cell<'_> {
             Self::Text(text) => put_bytes(out, text),
         }
     }
+}
+
+/// Appends a value behind the byte that tells it from null; see [`Reader::present`].
+#[inline]
+pub fn put_nullable(out: &mut Vec<u8>, value: Option<Cell<'_>>) {
+    out.push(u8::from(value.is_some()));
+    value.inspect(|value| value.put(out));
 }
 
 /// Reads what the functions above wrote.

@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp, civil};
 
 use crate::calendar::{self, NANOS_PER_SECOND, carried};
 use crate::instant;
+pub use crate::{calendar::write_time as write_clock, instant::write as write_local};
 
 /// Where days are counted from.
 pub const START: civil::DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
@@ -51,24 +52,10 @@ pub fn write(time: i64, zone: &TimeZone, out: &mut Vec<u8>) {
     let (day, nanos) = carried(day, nanos + offset);
     calendar::write_date(day, out);
     out.push(b' ');
-    write_clock(nanos, out);
+    calendar::write_time(nanos, out);
     out.push(if offset < 0 { b'-' } else { b'+' });
     calendar::write_time(offset.abs(), out);
     while out.ends_with(b":00") {
         out.truncate(out.len() - ":00".len());
     }
-}
-
-/// Appends a local time, without zeros at the end of its fraction.
-pub fn write_local(time: i64, out: &mut Vec<u8>) {
-    let (day, nanos) = instant::parts(time);
-    calendar::write_date(day, out);
-    out.push(b' ');
-    write_clock(nanos, out);
-}
-
-/// Appends a time of day, without zeros at the end of its fraction.
-pub fn write_clock(nanos: i64, out: &mut Vec<u8>) {
-    calendar::write_time(nanos, out);
-    while nanos % NANOS_PER_SECOND != 0 && out.pop_if(|digit| *digit == b'0').is_some() {}
 }

@@ -1,10 +1,9 @@
 //! Intervals as texts: PostgreSQL's `1 year 2 mons 3 days 04:05:06`, and ISO 8601's `P1Y2M3DT4H5M6S`.
 
 use super::{DAY, Interval};
-use crate::calendar::NANOS_PER_SECOND;
+use crate::calendar::{NANOS_PER_SECOND, write_time};
 use crate::number::Rounding;
 use crate::numeric::Numeric;
-use crate::zoned;
 
 const SECOND: i128 = NANOS_PER_SECOND as i128;
 const MINUTE: i128 = 60 * SECOND;
@@ -84,7 +83,7 @@ impl Interval {
         if self.nanos != 0 || out.len() == start {
             begin(self.nanos < 0, out);
             let hours = out.len();
-            zoned::write_clock((self.nanos.abs() % HOUR) as i64, out);
+            write_time((self.nanos.abs() % HOUR) as i64, out);
             out.splice(hours..hours + 2, format!("{:02}", self.nanos.abs() / HOUR).into_bytes());
         }
     }

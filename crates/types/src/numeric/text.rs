@@ -8,7 +8,7 @@ use ethnum::I256;
 
 use super::{DIGITS, Numeric, POWERS, RANGE};
 use crate::decimal::{parse_exponent, plain_spelling};
-use crate::number::{NumberError, Rounding, Spelling, unusual_negative};
+use crate::number::{NumberError, Rounding, Spelling, split_sign, unusual_negative};
 
 const NEGATIVE: u8 = b'0';
 const ZERO: u8 = b'1';
@@ -28,7 +28,7 @@ fn place_of(high: u8, low: u8) -> i32 {
 impl Numeric {
     /// Reads a number with a point and an exponent.
     pub fn parse(text: &[u8]) -> Result<Self, NumberError> {
-        let unsigned = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text);
+        let (is_negative, unsigned) = split_sign(text);
         let mut parts = unsigned.splitn(2, |byte| matches!(byte, b'e' | b'E'));
         let mut sides = parts.next().unwrap_or_default().splitn(2, |byte| *byte == b'.');
         let (whole, fraction) =
@@ -42,7 +42,7 @@ impl Numeric {
         let exponent = exponent + zeros as i64 - fraction.len() as i64;
         let beyond = i64::from(2 * RANGE);
         let digits = digits.take(count - zeros).skip_while(|digit| *digit == b'0');
-        Self::of_digits(text.starts_with(b"-"), digits, exponent.clamp(-beyond, beyond) as i32)
+        Self::of_digits(is_negative, digits, exponent.clamp(-beyond, beyond) as i32)
             .ok_or(NumberError::OutOfRange)
     }
 
