@@ -20,8 +20,7 @@ mod scan;
 mod separators;
 mod survey;
 
-pub use converted::REJECT_ROW_BYTES;
-pub use converted::{ROW_END, Row};
+pub use converted::{REJECT_ROW_BYTES, ROW_END, Row};
 pub use cutter::{Cut, Cutter};
 pub use dialect::Dialect;
 pub use header::{HeaderRead, HeaderReadError, read_header};

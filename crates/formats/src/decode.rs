@@ -67,8 +67,9 @@ pub fn decode<'a>(
     for (index, spans) in
         wanted.chain(layout.fillers().iter().map(|(index, filler)| (*index, Err(filler.text()))))
     {
-        let on_problem =
-            |row: usize, problem| bad.push((row as u32, Problem::Value { column: index, problem }));
+        let on_problem = &mut |row: usize, problem| {
+            bad.push((row as u32, Problem::Value { column: index, problem }))
+        };
         let reader =
             ColumnReader { column: &table.columns[index], files, dialect, of_columns: false };
         columns[index] = match spans {
@@ -115,7 +116,7 @@ fn of_columns<'a>(
         columns.push(typed::direct(reader, &mut values, &mut on_problem).unwrap_or_else(|| {
             // Texts that are UTF-8 together may not be so alone.
             let spans = (typed::spans(&values, payload, &mut side), values.texts.is_ascii());
-            read(reader, spans, (payload, &mut side), on_problem)
+            read(reader, spans, (payload, &mut side), &mut on_problem)
         }));
     }
     Decoded { batch: Batch { payload, side, rows: starts.len(), columns }, starts, problems }
@@ -127,7 +128,7 @@ fn read(
     mut reader: ColumnReader<'_>,
     (mut spans, valid_utf8): (Vec<Span>, bool),
     (payload, side): (&[u8], &mut Vec<u8>),
-    mut on_problem: impl FnMut(usize, ValueProblem),
+    mut on_problem: &mut dyn FnMut(usize, ValueProblem),
 ) -> Column {
     let ColumnReader { column, files, .. } = reader;
     reader.dialect.trim |= column.trims;

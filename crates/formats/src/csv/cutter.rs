@@ -71,12 +71,6 @@ struct Rest {
     line: bool,
 }
 
-impl Default for Cutter {
-    fn default() -> Self {
-        Self::new(BATCH_TARGET_BYTES)
-    }
-}
-
 impl Cutter {
     /// A cutter that aims for batches of `target` bytes, 1 to [`BATCH_TARGET_BYTES`], of a file in
     /// the default dialect.

@@ -81,18 +81,14 @@ impl<'p> RowSpans<'p> {
         }
         while !rest.is_empty() {
             // Nearly always the next line break ends the last field.
-            let row = match rest.split_at_checked(fields) {
-                Some((row, after)) if whole(row) => {
-                    rest = after;
-                    row
-                }
+            let (row, after) = match rest.split_at_checked(fields) {
+                Some((row, after)) if whole(row) => (row, after),
                 _ => {
                     let end = rest.iter().position(|place| place & BREAK != 0);
-                    let (row, after) = rest.split_at(end.map_or(rest.len(), |end| end + 1));
-                    rest = after;
-                    row
+                    rest.split_at(end.map_or(rest.len(), |end| end + 1))
                 }
             };
+            rest = after;
             start = self.row(payload, start, row);
         }
     }

@@ -152,5 +152,5 @@ fn read<T>(
     let text = toml::to_string(keys).map_err(|error| Source("").error(0, error))?;
     let document =
         DeTable::parse(&text).map_err(|error| Source(&text).error(0, error.message()))?;
-    parse(&Table::named(Source(&text), name, &document))
+    parse(&Table::root(Source(&text), name, &document))
 }

@@ -45,21 +45,13 @@ pub struct Value<'a> {
 pub struct Table<'a> {
     source: Source<'a>,
     name: String,
-    pub offset: usize,
+    offset: usize,
     entries: Vec<(Located, Value<'a>)>,
 }
 
 impl<'a> Table<'a> {
-    pub fn root(source: Source<'a>, document: &'a Spanned<DeTable<'a>>) -> Self {
-        Self::named(source, "the plan", document)
-    }
-
     /// The root of a document that errors call `name`.
-    pub(crate) fn named(
-        source: Source<'a>,
-        name: &str,
-        document: &'a Spanned<DeTable<'a>>,
-    ) -> Self {
+    pub fn root(source: Source<'a>, name: &str, document: &'a Spanned<DeTable<'a>>) -> Self {
         Self::new(source, name.to_owned(), 0, document.get_ref())
     }
 
@@ -80,22 +72,15 @@ impl<'a> Table<'a> {
 
     /// Refuses keys that are not among `known`.
     pub fn only(&self, known: &[&str]) -> Result<(), PlanError> {
-        match self.entries.iter().find(|(key, _)| !known.contains(&key.text.as_str())) {
-            None => Ok(()),
-            Some((key, _)) => Err(self.source.error(
-                key.offset,
-                format!(
-                    "{} has no key '{}'; expected one of: {}",
-                    self.name,
-                    key.text,
-                    known.join(", ")
-                ),
-            )),
-        }
+        let mut keys = self.entries.iter().map(|(key, _)| key);
+        let Some(key) = keys.find(|key| !known.contains(&key.text.as_str())) else { return Ok(()) };
+        let (name, known) = (&self.name, known.join(", "));
+        let message = format!("{name} has no key '{}'; expected one of: {known}", key.text);
+        Err(self.source.error(key.offset, message))
     }
 
     /// An error of the whole table.
-    pub(crate) fn error(&self, message: impl ToString) -> PlanError {
+    pub fn error(&self, message: impl ToString) -> PlanError {
         self.source.error(self.offset, message)
     }
 
@@ -104,9 +89,12 @@ impl<'a> Table<'a> {
     }
 
     pub fn required(&self, key: &str) -> Result<Value<'a>, PlanError> {
-        self.optional(key).ok_or_else(|| {
-            self.source.error(self.offset, format!("{} lacks the key '{key}'", self.name))
-        })
+        self.optional(key).ok_or_else(|| self.error(format!("{} lacks the key '{key}'", self.name)))
+    }
+
+    /// The [strings](Value::texts) of a key; none if it is missing.
+    pub fn texts(&self, key: &str) -> Result<Vec<Located>, PlanError> {
+        self.optional(key).map_or(Ok(Vec::new()), |value| value.texts())
     }
 
     /// Keys and values in the order of the text.
@@ -136,11 +124,7 @@ impl<'a> Value<'a> {
     }
 
     pub fn count(&self) -> Result<u64, PlanError> {
-        let number = match self.value.get_ref() {
-            DeValue::Integer(number) if number.radix() == 10 => number.as_str().parse().ok(),
-            _ => None,
-        };
-        number.filter(|n| *n > 0).ok_or_else(|| self.expected("a whole number above 0"))
+        self.whole().ok().filter(|n| *n > 0).ok_or_else(|| self.expected("a whole number above 0"))
     }
 
     /// A whole number, 0 or more.

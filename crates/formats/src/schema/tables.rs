@@ -296,17 +296,8 @@ pub(super) fn column(
         }
         Some(zone) => Some(time.zone(&zone.text()?.text).map_err(|message| zone.error(message))?),
     };
-    Ok(ColumnSchema {
-        name,
-        ty,
-        digits: digits.unwrap_or(MAX_DIGITS),
-        time,
-        zone,
-        is_guessed,
-        nulls,
-        trims,
-        spelling,
-    })
+    let digits = digits.unwrap_or(MAX_DIGITS);
+    Ok(ColumnSchema { name, ty, digits, time, zone, is_guessed, nulls, trims, spelling })
 }
 
 #[cfg(test)]

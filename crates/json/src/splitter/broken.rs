@@ -18,7 +18,7 @@ pub fn hides_objects(broken: &[u8]) -> bool {
 }
 
 /// Where broken text begins.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Context {
     /// Its first byte that is no blank.
     pub(super) first: u8,
@@ -36,9 +36,10 @@ pub(super) struct Context {
 }
 
 /// How far the lines of broken text have come.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Shape {
     /// No line was indented deeper than the first one.
+    #[default]
     Flat,
     /// Some line was.
     Indented,
@@ -55,6 +56,7 @@ struct Peek {
 }
 
 /// Text that is no object, from its start to where it is taken to end.
+#[derive(Default)]
 pub(super) struct Broken {
     pub(super) context: Context,
     /// The text so far, up to one byte more than a line may have.
@@ -68,15 +70,7 @@ pub(super) struct Broken {
 
 impl Broken {
     pub(super) fn new(context: Context) -> Self {
-        Self {
-            context,
-            text: Vec::new(),
-            depth: 0,
-            is_in_string: false,
-            is_escaped: false,
-            shape: Shape::Flat,
-            peek: None,
-        }
+        Self { context, ..Self::default() }
     }
 
     /// Whether the text is too long to be kept whole.
