@@ -85,10 +85,10 @@ impl States {
             State::Moments if input.ty.is_numeric() => {
                 Self::NumericMoments(NumericMoments::default())
             }
-            State::Moments => Self::Moments(Moments::default()),
+            State::Moments => Self::Moments(Moments::new()),
             State::Distinct => Self::Distinct(Distinct::default()),
             State::List => Self::Lists(Lists::default()),
-            State::Pairs => Self::Pairs(Box::default()),
+            State::Pairs => Self::Pairs(Box::new(Pairs::new())),
         }
     }
 }
@@ -247,7 +247,7 @@ impl Accumulator {
         match &self.states {
             States::Nothing => Some(&[1]),
             States::Sums(_) => Some(with_value),
-            States::Extremes(values, _) => (!values.is_bytes()).then_some(with_value),
+            States::Extremes(values, _) => (!values.is_bytes).then_some(with_value),
             States::FloatSums(_) | States::NumericSums(_) | States::Ordered(_) => None,
             States::Lists(_) | States::Pairs(_) => None,
             States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
@@ -289,14 +289,7 @@ impl Accumulator {
                     }
                 })
             }
-            States::FloatSums(_)
-            | States::NumericSums(_)
-            | States::Ordered(_)
-            | States::Moments(_)
-            | States::NumericMoments(_)
-            | States::Lists(_)
-            | States::Pairs(_)
-            | States::Distinct(_) => Err(DeltaError::Malformed("numbers for another state")),
+            _ => Err(DeltaError::Malformed("numbers for another state")),
         }?;
         Ok(own)
     }
@@ -498,62 +491,46 @@ impl Accumulator {
     fn result<'r>(&'r self, group: usize, buffer: &'r mut Vec<u8>) -> Option<Cell<'r>> {
         let count = self.counts[group];
         let float = |value: Option<f64>| Some(Cell::Number(i128::from(float::pack(value?)?)));
-        match self.outcome {
-            Outcome::Count => Some(Cell::Number(i128::from(count))),
-            Outcome::State => match &self.states {
-                States::Sums(sums) => {
-                    let (carry, sum) = sums.get(group);
-                    (carry == 0).then_some(Cell::Number(sum))
-                }
-                States::FloatSums(sums) => float(mean(sums, group, 1)),
-                States::Extremes(values, _) => Some(values.get(group)),
-                States::Ordered(values) => Some(values.get(group)),
-                States::NumericSums(all) if matches!(self.output, Type::Quotient(_)) => {
-                    numeric(all.sums[group].mean(1), buffer)
-                }
-                States::NumericSums(all) => numeric(all.sums[group].total(), buffer),
-                States::Lists(lists) => lists.array(group, buffer).map(Cell::Text),
-                States::Nothing
-                | States::Pairs(_)
-                | States::Moments(_)
-                | States::NumericMoments(_)
-                | States::Distinct(_) => None,
+        match (self.outcome, &self.states) {
+            (Outcome::Count, _) => Some(Cell::Number(i128::from(count))),
+            (Outcome::State, States::Sums(sums)) => {
+                let (carry, sum) = sums.get(group);
+                (carry == 0).then_some(Cell::Number(sum))
+            }
+            (Outcome::Mean, States::Sums(sums)) if self.output.is_numeric() => {
+                let sum = Numeric::of_sum(sums.get(group), self.input.ty.scale()?);
+                numeric(self.quotient(sum, count), buffer)
+            }
+            (Outcome::Mean, States::Sums(sums)) => {
+                let shift = self.output.scale()?.saturating_sub(self.input.ty.scale()?);
+                number::mean(sums.get(group), count, shift).map(Cell::Number)
+            }
+            (Outcome::State, States::FloatSums(sums)) => float(mean(sums, group, 1)),
+            (Outcome::Mean, States::FloatSums(sums)) => float(mean(sums, group, count)),
+            (Outcome::State, States::NumericSums(all)) => match self.output {
+                Type::Quotient(_) => numeric(all.sums[group].mean(1), buffer),
+                _ => numeric(all.sums[group].total(), buffer),
             },
-            Outcome::Mean => match &self.states {
-                States::NumericSums(all) => {
-                    let (sum, mean) = (&all.sums[group], |sum| self.quotient(sum, count));
-                    numeric(sum.exact().map_or_else(|| sum.mean(count), mean), buffer)
-                }
-                States::Sums(sums) if self.output.is_numeric() => {
-                    let sum = Numeric::of_sum(sums.get(group), self.input.ty.scale()?);
-                    numeric(self.quotient(sum, count), buffer)
-                }
-                States::Sums(sums) => {
-                    let shift = self.output.scale()?.saturating_sub(self.input.ty.scale()?);
-                    number::mean(sums.get(group), count, shift).map(Cell::Number)
-                }
-                States::FloatSums(sums) => float(mean(sums, group, count)),
-                States::Lists(_) | States::Pairs(_) => None,
-                States::Nothing | States::Extremes(..) | States::Ordered(_) => None,
-                States::Moments(_) | States::NumericMoments(_) | States::Distinct(_) => None,
-            },
-            Outcome::Spread(spread) => match &self.states {
-                States::NumericMoments(moments) => float(moments.spread(group, count, spread)),
-                States::Moments(moments) => {
-                    let scale = self.input.ty.scale().unwrap_or(0);
-                    float(moments.spread(group, count, scale, spread))
-                }
-                States::Nothing
-                | States::Sums(_)
-                | States::FloatSums(_)
-                | States::NumericSums(_) => None,
-                States::Extremes(..) | States::Ordered(_) | States::Distinct(_) => None,
-                States::Lists(_) | States::Pairs(_) => None,
-            },
-            Outcome::Paired(statistic) => {
-                let States::Pairs(pairs) = &self.states else { return None };
+            (Outcome::Mean, States::NumericSums(all)) => {
+                let (sum, mean) = (&all.sums[group], |sum| self.quotient(sum, count));
+                numeric(sum.exact().map_or_else(|| sum.mean(count), mean), buffer)
+            }
+            (Outcome::State, States::Extremes(values, _)) => Some(values.get(group)),
+            (Outcome::State, States::Ordered(values)) => Some(values.get(group)),
+            (Outcome::State, States::Lists(lists)) => lists.array(group, buffer).map(Cell::Text),
+            (Outcome::Spread(spread), States::NumericMoments(moments)) => {
+                float(moments.spread(group, count, spread))
+            }
+            (Outcome::Spread(spread), States::Moments(moments)) => {
+                float(moments.spread(group, count, self.input.ty.scale().unwrap_or(0), spread))
+            }
+            (Outcome::Paired(statistic), States::Pairs(pairs)) => {
                 float(pairs.ratio(group, count, statistic).nearest())
             }
+            (_, States::Nothing | States::Sums(_) | States::FloatSums(_)) => None,
+            (_, States::NumericSums(_) | States::Extremes(..) | States::Ordered(_)) => None,
+            (_, States::Moments(_) | States::NumericMoments(_) | States::Distinct(_)) => None,
+            (_, States::Lists(_) | States::Pairs(_)) => None,
         }
     }
 }

@@ -10,12 +10,6 @@ use crate::spill::scratch::ScratchError;
 /// Why there is no result. Nothing was published.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FinalError {
-    /// Not used: [`FinalError::Exchange`] says what is missing.
-    #[error("the outputs of {0} slots are missing")]
-    MissingSlots(usize),
-    /// Not used: [`FinalError::Exchange`] says what is missing.
-    #[error("the rows of {0} lookups are missing")]
-    MissingRows(usize),
     /// The batches of a table are not exactly those declared.
     #[error("table '{table}' has batches {found:?} instead of 0..{declared}")]
     Coverage {

@@ -159,6 +159,39 @@ impl ExactSums {
     }
 }
 
+/// `N` sums for each group. They are encoded one after the other.
+pub(crate) struct Terms<const N: usize>(pub(crate) [ExactSums; N]);
+
+impl<const N: usize> Terms<N> {
+    pub(crate) fn new() -> Self {
+        Self(std::array::from_fn(|_| ExactSums::default()))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.iter().map(ExactSums::bytes).sum()
+    }
+
+    pub(crate) fn resize(&mut self, groups: usize) {
+        self.0.iter_mut().for_each(|sums| sums.resize(groups));
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.0.iter_mut().for_each(ExactSums::clear);
+    }
+
+    pub(crate) fn encode(&self, group: usize, out: &mut Vec<u8>) {
+        self.0.iter().for_each(|sums| sums.encode(group, out));
+    }
+
+    pub(crate) fn merge(
+        &mut self,
+        group: usize,
+        reader: &mut Reader<'_>,
+    ) -> Result<(), DeltaError> {
+        self.0.iter_mut().try_for_each(|sums| sums.merge(group, reader))
+    }
+}
+
 /// The number with the exponent `to` instead of `from`, which is not lower; `None` if it needs more
 /// than 256 bits.
 fn shifted(number: I256, from: i16, to: i16) -> Option<I256> {

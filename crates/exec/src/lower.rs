@@ -11,8 +11,7 @@ mod recursion;
 mod selectivity;
 mod text_memory;
 
-use cortado_expr::CompileError;
-use cortado_expr::{NodeId, fuel};
+use cortado_expr::{CompileError, NodeId, fuel};
 use cortado_logical::{
     ColumnId, Expansion, Logical, Output, Relation, Scalars, SortKey, Table, Top, Window,
 };

@@ -19,7 +19,7 @@ use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::part::{Bound, Span};
 use cortado_protocol::{content_hash, frame};
 use cortado_types::wire::Cell;
-use cortado_types::{Tally, Type};
+use cortado_types::{Field, Tally, Type};
 use serde::{Deserialize, Serialize};
 
 use self::lazy::LazyVector;
@@ -91,7 +91,15 @@ pub fn pack(
     pack_within((rows, Coding::Compact), columns, Bounds::new(), &mut [])
 }
 
-/// The same, with the bounds of all columns or of none. It widens some `ranges` to hold [those of the batch](Head::range).
+/// The columns for [`pack`] of some vectors with these fields.
+pub fn typed(
+    vectors: &[Rc<Vector>],
+    fields: &[Field],
+) -> impl Iterator<Item = Option<(Vector, Type)>> {
+    vectors.iter().zip(fields).map(|(vector, field)| Some((Vector::clone(vector), field.ty)))
+}
+
+/// Like [`pack`], with the bounds of all columns or of none. It widens some `ranges` to hold [those of the batch](Head::range).
 pub(crate) fn pack_within(
     (rows, coding): (usize, Coding),
     columns: impl Iterator<Item = Option<(Vector, Type)>>,
@@ -207,7 +215,7 @@ impl<'p> StoredBatch<'p> {
     }
 
     pub fn column(&self, column: usize, ty: Type) -> Result<Vector, FinalError> {
-        self.head.decode(self.parts, column, ty)
+        Ok(Rc::unwrap_or_clone(self.lazy_column(column, ty)?.decode(None)?))
     }
 
     pub fn lazy_column(&self, column: usize, ty: Type) -> Result<LazyVector, FinalError> {
@@ -286,10 +294,6 @@ impl Head {
             !from.as_ref().is_some_and(|from| is_below(most, from))
                 && !to.as_ref().is_some_and(|to| is_below(to, least))
         })
-    }
-
-    fn decode(&self, parts: ReadRange<'_>, column: usize, ty: Type) -> Result<Vector, FinalError> {
-        Ok(Rc::unwrap_or_clone(self.load(parts, column, ty)?.decode(None)?))
     }
 
     fn load(

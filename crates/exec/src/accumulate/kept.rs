@@ -5,7 +5,7 @@ use cortado_types::wire::Cell;
 
 /// A number or a text for each group.
 pub(super) struct Kept {
-    is_bytes: bool,
+    pub(super) is_bytes: bool,
     pub(super) numbers: Vec<i128>,
     texts: Vec<Box<[u8]>>,
     /// Bytes of all texts.
@@ -15,10 +15,6 @@ pub(super) struct Kept {
 impl Kept {
     pub(super) fn new(ty: ColumnType) -> Self {
         Self { is_bytes: ty.ty.is_bytes(), numbers: Vec::new(), texts: Vec::new(), text_bytes: 0 }
-    }
-
-    pub(super) fn is_bytes(&self) -> bool {
-        self.is_bytes
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -2,71 +2,41 @@
 //! The result is rounded once, so it has no error from the subtraction of large numbers.
 
 use cortado_expr::Spread;
-use cortado_types::wire::{DeltaError, Reader};
 use cortado_types::{Type, float};
 use num_bigint::{BigInt, BigUint};
 
-use crate::exact::ExactSums;
+use crate::exact::Terms;
 use crate::nearest;
 
-/// The sums of each group.
-#[derive(Default)]
-pub(super) struct Moments {
-    sums: ExactSums,
-    squares: ExactSums,
-}
+/// For each group, the sum of its values and that of their squares.
+pub(super) type Moments = Terms<2>;
 
 impl Moments {
-    pub(super) fn bytes(&self) -> usize {
-        self.sums.bytes() + self.squares.bytes()
-    }
-
-    pub(super) fn resize(&mut self, groups: usize) {
-        self.sums.resize(groups);
-        self.squares.resize(groups);
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.sums.clear();
-        self.squares.clear();
-    }
-
     /// Adds a value of the given type: a packed float, or a mantissa.
     pub(super) fn add(&mut self, group: usize, value: i128, ty: Type) {
         let (number, exponent) =
             if ty == Type::Float { float::parts(value as i64) } else { (value, 0) };
-        self.sums.add(group, number, exponent);
+        let [sums, squares] = &mut self.0;
+        sums.add(group, number, exponent);
         match number.checked_mul(number) {
-            Some(square) => self.squares.add(group, square, 2 * exponent),
-            None => self.squares.add_big(group, &BigInt::from(number).pow(2), 2 * exponent),
+            Some(square) => squares.add(group, square, 2 * exponent),
+            None => squares.add_big(group, &BigInt::from(number).pow(2), 2 * exponent),
         }
     }
 
     /// The sum of a group's mantissas, and that of their squares.
     pub(super) fn mantissas(&self, group: usize) -> Option<[BigInt; 2]> {
         let whole = |(sum, exponent): (BigInt, i64)| Some(sum << u64::try_from(exponent).ok()?);
-        Some([whole(self.sums.get(group))?, whole(self.squares.get(group))?])
+        let [sums, squares] = &self.0;
+        Some([whole(sums.get(group))?, whole(squares.get(group))?])
     }
 
     /// Adds such sums of values with so many fewer fractional digits.
     pub(super) fn add_mantissas(&mut self, group: usize, [sum, squares]: [BigInt; 2], digits: u32) {
         let factor = BigInt::from(10).pow(digits);
-        self.squares.add_big(group, &(squares * factor.pow(2)), 0);
-        self.sums.add_big(group, &(sum * factor), 0);
-    }
-
-    pub(super) fn encode(&self, group: usize, out: &mut Vec<u8>) {
-        self.sums.encode(group, out);
-        self.squares.encode(group, out);
-    }
-
-    pub(super) fn merge(
-        &mut self,
-        group: usize,
-        reader: &mut Reader<'_>,
-    ) -> Result<(), DeltaError> {
-        self.sums.merge(group, reader)?;
-        self.squares.merge(group, reader)
+        let [own_sums, own_squares] = &mut self.0;
+        own_squares.add_big(group, &(squares * factor.pow(2)), 0);
+        own_sums.add_big(group, &(sum * factor), 0);
     }
 
     /// The variance or standard deviation of a group of `count` values whose numbers have `scale`
@@ -78,7 +48,7 @@ impl Moments {
         scale: u8,
         spread: Spread,
     ) -> Option<f64> {
-        of_sums([self.sums.get(group), self.squares.get(group)], count, scale.into(), spread)
+        of_sums(self.0.each_ref().map(|sums| sums.get(group)), count, scale.into(), spread)
     }
 }
 

@@ -61,8 +61,8 @@ impl Ordered {
         empty: bool,
         reader: &mut Reader<'_>,
     ) -> Result<(), DeltaError> {
-        let key = reader.cell(self.keys.is_bytes())?;
-        let value = reader.cell(self.values.is_bytes())?;
+        let key = reader.cell(self.keys.is_bytes)?;
+        let value = reader.cell(self.values.is_bytes)?;
         self.offer(group, empty, key, value);
         Ok(())
     }

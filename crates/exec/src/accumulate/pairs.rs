@@ -2,15 +2,13 @@
 
 use cortado_expr::{Statistic, packed};
 use cortado_types::float;
-use cortado_types::wire::{DeltaError, Reader};
 use num_bigint::{BigInt, Sign};
 
-use crate::exact::ExactSums;
+use crate::exact::Terms;
 use crate::nearest;
 
 /// For each group, the sums of `x`, `y`, `x * x`, `y * y` and `x * y`.
-#[derive(Default)]
-pub(super) struct Pairs([ExactSums; 5]);
+pub(super) type Pairs = Terms<5>;
 
 /// `numerator / denominator * 2^exponent`, or the root of its magnitude with its sign.
 pub(super) struct Ratio {
@@ -21,18 +19,6 @@ pub(super) struct Ratio {
 }
 
 impl Pairs {
-    pub(super) fn bytes(&self) -> usize {
-        self.0.iter().map(ExactSums::bytes).sum()
-    }
-
-    pub(super) fn resize(&mut self, groups: usize) {
-        self.0.iter_mut().for_each(|sums| sums.resize(groups));
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.0.iter_mut().for_each(ExactSums::clear);
-    }
-
     pub(super) fn add(&mut self, group: usize, pair: i128) {
         let [y, x] = packed::floats_of(pair).map(float::parts);
         let times = |one: (i128, i16), other: (i128, i16)| (one.0 * other.0, one.1 + other.1);
@@ -40,18 +26,6 @@ impl Pairs {
         for (sums, (number, exponent)) in self.0.iter_mut().zip(terms) {
             sums.add(group, number, exponent);
         }
-    }
-
-    pub(super) fn encode(&self, group: usize, out: &mut Vec<u8>) {
-        self.0.iter().for_each(|sums| sums.encode(group, out));
-    }
-
-    pub(super) fn merge(
-        &mut self,
-        group: usize,
-        reader: &mut Reader<'_>,
-    ) -> Result<(), DeltaError> {
-        self.0.iter_mut().try_for_each(|sums| sums.merge(group, reader))
     }
 
     /// The exact statistic of a group with `count` pairs.

@@ -87,7 +87,9 @@ impl<'b> Encoded<'b> {
                 };
                 (Values::Wide(values), &[][..])
             }
-            Form::Texts(spans, texts) => (Values::Texts(selected(spans, rows)), texts),
+            Form::Texts(spans, texts) => {
+                (Values::Texts(rows.map(|rows| gather(&spans, rows)).unwrap_or(spans)), texts)
+            }
             Form::Dictionary(entries, texts, codes) => {
                 let mut is_intact = true;
                 let spans = codes.map(rows, |code| {
@@ -199,13 +201,6 @@ impl Form<'_> {
             }
             _ => return Err(DAMAGED),
         })
-    }
-}
-
-fn selected<T: Copy>(all: Vec<T>, rows: SomeRows<'_>) -> Vec<T> {
-    match rows {
-        Some(rows) => gather(&all, rows),
-        None => all,
     }
 }
 

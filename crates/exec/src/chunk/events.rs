@@ -7,9 +7,9 @@ use std::rc::Rc;
 use bytes::Bytes;
 use cortado_types::{Field, Value};
 
+use super::Coding;
 use super::builder::Builder;
 use super::rows::Chunk;
-use super::{Coding, Vector};
 use crate::error::FinalError;
 use crate::stored::{self, StoredBatch};
 
@@ -113,12 +113,7 @@ impl EventChunk {
     /// Its columns, stored like those of a table; `None` if they are larger than an entry.
     #[must_use]
     pub fn pack(&self, coding: Coding) -> Option<Bytes> {
-        let columns = self
-            .chunk
-            .vectors
-            .iter()
-            .zip(&*self.columns)
-            .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
+        let columns = stored::typed(&self.chunk.vectors, &self.columns);
         let (_, block) = stored::pack_within((self.len(), coding), columns, Vec::new(), &mut [])?;
         Some(stored::owned_by(block, 0))
     }

@@ -3,7 +3,7 @@
 use cortado_logical::SortKey;
 use cortado_protocol::content_hash;
 use cortado_types::batch::{Column, VALUE, Values};
-use cortado_types::wire::Cell;
+use cortado_types::wire::{Cell, put_nullable};
 
 use super::Chunk;
 use super::width::check_encoded;
@@ -90,9 +90,7 @@ impl Chunk {
     /// Appends a row for [`Builder::push_row`](super::Builder::push_row).
     pub(crate) fn put_row(&self, row: usize, out: &mut Vec<u8>) {
         for vector in &self.vectors {
-            let cell = vector.cell(row);
-            out.push(u8::from(cell.is_some()));
-            cell.inspect(|cell| cell.put(out));
+            put_nullable(out, vector.cell(row));
         }
     }
 }

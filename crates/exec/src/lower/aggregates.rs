@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use cortado_expr::CompileError;
-use cortado_expr::{Aggregate, Function, NodeId, Op, fuel};
+use cortado_expr::{Aggregate, CompileError, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Relation, Set};
 use cortado_types::{ColumnType, Type};
 

@@ -111,17 +111,13 @@ impl Lowering<'_> {
         let tested = &own & tested;
         let (mut columns, mut keys) = (self.scalars.passed(&kept | &tested), Vec::new());
         for node in join.keys.iter().map(|key| key.of(side)) {
-            keys.push(
-                columns.iter().find(|(_, other)| *other == node).map(|(id, _)| *id).unwrap_or_else(
-                    || {
-                        let name =
-                            self.scalars.program.shown(node, &|column| self.scalars.name(column));
-                        let id = self.scalars.declare(name, self.scalars.ty(node));
-                        columns.push((id, node));
-                        id
-                    },
-                ),
-            );
+            let known = columns.iter().find(|(_, other)| *other == node).map(|(id, _)| *id);
+            keys.push(known.unwrap_or_else(|| {
+                let name = self.scalars.program.shown(node, &|column| self.scalars.name(column));
+                let id = self.scalars.declare(name, self.scalars.ty(node));
+                columns.push((id, node));
+                id
+            }));
         }
         let flow =
             self.lower(relation, &self.scalars.columns_of(columns.iter().map(|(_, node)| *node)))?;

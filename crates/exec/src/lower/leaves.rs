@@ -3,8 +3,7 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use cortado_expr::CompileError;
-use cortado_expr::NodeId;
+use cortado_expr::{CompileError, NodeId};
 use cortado_logical::{ColumnId, Table, Upload};
 use cortado_protocol::client_key;
 use cortado_protocol::part::Span;

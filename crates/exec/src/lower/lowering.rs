@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cortado_expr::CompileError;
-use cortado_expr::NodeId;
+use cortado_expr::{CompileError, NodeId};
 use cortado_logical::{ColumnId, Relation, Scalars, Table, Upload};
 use cortado_types::ColumnType;
 

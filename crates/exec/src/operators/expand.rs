@@ -95,10 +95,9 @@ fn numerics<'c>(start: &[u8], end: &'c [u8], step: &[u8]) -> Result<Members<'c>,
             let message = "a number of generate_series has too many digits; round its arguments";
             return Some(Err(FinalError::Rows(SqlState::OUT_OF_RANGE.with(message))));
         };
-        let mut bytes = Vec::new();
-        value.encode(&mut bytes);
+        let item = Item::from(value);
         next = value.plus(step);
-        (bytes[..].cmp(end) != beyond).then_some(Ok(Some(Item::Bytes(bytes.into()))))
+        (item.bytes().cmp(end) != beyond).then_some(Ok(Some(item)))
     })))
 }
 

@@ -4,11 +4,12 @@ use cortado_logical::{Duplicates, HIDDEN, Packing, SortKey, bound_of};
 use cortado_protocol::catalog::Stripes;
 use cortado_protocol::limits::RECORD_BYTES;
 use cortado_protocol::part::Span;
+use cortado_types::packed::extremes;
 use cortado_types::wire::{Cell, Reader};
 use cortado_types::{Field, SqlState, Tally};
 
 use super::expressions::example;
-use crate::chunk::{Builder, Chunk, Coding, Vector};
+use crate::chunk::{Builder, Chunk, Coding};
 use crate::error::FinalError;
 use crate::spill::{Block, Merge, Space};
 use crate::stored::{self, Bounds};
@@ -103,12 +104,7 @@ impl Packer<'_> {
         let bounds = Bounds::from_iter(stored.iter().map(|vector| {
             if let Some(numbers) = vector.plain() {
                 let bound = |number: i64| bound_of(Cell::Number(number.into()));
-                return numbers
-                    .iter()
-                    .copied()
-                    .min()
-                    .map(bound)
-                    .zip(numbers.iter().copied().max().map(bound));
+                return extremes(numbers).map(|(least, most)| (bound(least), bound(most)));
             }
             let values = || (0..chunk.rows).filter_map(|row| vector.cell(row));
             values().min().map(bound_of).zip(values().max().map(bound_of))
@@ -119,10 +115,7 @@ impl Packer<'_> {
         );
         self.packed.fingerprint =
             chunk.hashes(&shown).into_iter().fold(self.packed.fingerprint, u64::wrapping_add);
-        let columns = stored
-            .iter()
-            .zip(self.fields)
-            .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
+        let columns = stored::typed(stored, self.fields);
         let (tally, block) = stored::pack_within(
             (chunk.rows, Coding::Compact),
             columns,

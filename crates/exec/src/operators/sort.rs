@@ -92,12 +92,8 @@ impl Lines {
         rows: Merge,
         space: &Space<'_>,
     ) -> Result<Packed, FinalError> {
-        pack(
-            packing,
-            &Vec::from_iter(self.select.iter().map(|(field, _)| field.clone())),
-            rows,
-            space,
-        )
+        let fields = Vec::from_iter(self.select.iter().map(|(field, _)| field.clone()));
+        pack(packing, &fields, rows, space)
     }
 
     /// The file with the header and the wanted lines.

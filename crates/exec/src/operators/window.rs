@@ -8,10 +8,10 @@ mod pages;
 mod sliding;
 
 use cortado_logical::{SortKey, Window};
-use cortado_types::wire::{Cell, Reader, put_uint};
+use cortado_types::wire::{Cell, Reader, put_nullable, put_uint};
 use cortado_types::{Field, Type};
 
-use self::current::{Current, group_of, put_cell};
+use self::current::{Current, group_of};
 use self::function::Function;
 use self::pages::Pages;
 use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, check_encoded};
@@ -114,7 +114,7 @@ impl Sorted {
             peers.clone_into(last);
         }
         value.0.clone_into(&mut self.row);
-        put_cell(&mut self.row, Some(Cell::Number(self.group.into())));
+        put_nullable(&mut self.row, Some(Cell::Number(self.group.into())));
         Ok(Some(is_first))
     }
 

@@ -32,9 +32,3 @@ pub(super) fn group_of(page: &Chunk, place: usize) -> i128 {
     let groups = page.vectors.last().and_then(|groups| groups.plain());
     groups.map_or(0, |groups| groups[place].into())
 }
-
-/// Appends a value for [`crate::chunk::Builder::push_row`].
-pub(super) fn put_cell(out: &mut Vec<u8>, cell: Option<Cell<'_>>) {
-    out.push(u8::from(cell.is_some()));
-    cell.inspect(|cell| cell.put(out));
-}

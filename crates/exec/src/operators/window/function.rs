@@ -1,10 +1,10 @@
 //! The value of each window function for a row.
 
 use cortado_logical::{Bound, Frame, FrameUnit, Window, WindowCall, WindowFunction};
-use cortado_types::wire::Cell;
+use cortado_types::wire::{Cell, put_nullable};
 use cortado_types::{Field, Type, float};
 
-use super::current::{Current, put_cell};
+use super::current::Current;
 use super::frame::Frames;
 use super::pages::{Cursor, Pages};
 use super::sliding::Sliding;
@@ -58,7 +58,7 @@ impl Function {
         }
     }
 
-    /// Appends its value for the next row, as [`put_cell`] does.
+    /// Appends its value for the next row, as [`put_nullable`] does.
     #[inline]
     pub(super) fn put(
         &mut self,
@@ -95,7 +95,7 @@ impl Function {
                 return Ok(());
             }
         };
-        put_cell(out, value);
+        put_nullable(out, value);
         Ok(())
     }
 }
