@@ -10,7 +10,7 @@ use cortado_exec::spill::Block;
 use cortado_exec::stored::{StoredBatch, in_memory};
 use cortado_expr::{Comparison, Function, NodeId, Op};
 use cortado_logical::{
-    ColumnId, Join, JoinKind, Logical, Relation, Side, StoredTable, Table, key_of,
+    ColumnId, Join, JoinKind, Logical, Relation, Scalars, Side, StoredTable, Table, key_of,
 };
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
@@ -176,6 +176,26 @@ fn value_hashes(table: &StoredTable, column: usize, block: BlockAtHand<'_>) -> O
     Some(hashes)
 }
 
+/// The values in a condition `column = value` or `column IN (values)`.
+pub(crate) fn equated_to(
+    scalars: &Scalars,
+    condition: NodeId,
+    column: ColumnId,
+) -> Option<&[NodeId]> {
+    let is_column = |node: &NodeId| scalars.as_column(*node) == Some(column);
+    match scalars.op(condition) {
+        Op::Compare(Comparison::Equal, own, value) | Op::Compare(Comparison::Equal, value, own)
+            if is_column(own) =>
+        {
+            Some(std::slice::from_ref(value))
+        }
+        Op::Call(Function::In, operands) if operands.first().is_some_and(is_column) => {
+            Some(&operands[1..])
+        }
+        _ => None,
+    }
+}
+
 fn of_column<T: Copy>(columns: &[(ColumnId, T)], column: ColumnId) -> Option<T> {
     columns.iter().find(|(id, _)| *id == column).map(|(_, found)| *found)
 }
@@ -251,7 +271,6 @@ impl<'p> Search<'p> {
         depth: usize,
     ) -> Option<BTreeSet<NodeId>> {
         let (depth, scalars) = (self.descend(depth)?, &self.plan.scalars);
-        let is_column = |node: &NodeId| scalars.as_column(*node) == Some(column);
         match scalars.op(condition) {
             Op::And(left, right) => {
                 [left, right].into_iter().find_map(|node| self.equated(*node, column, depth))
@@ -261,16 +280,7 @@ impl<'p> Search<'p> {
                     &self.equated(*left, column, depth)? | &self.equated(*right, column, depth)?;
                 (both.len() <= Keys::MOST).then_some(both)
             }
-            Op::Compare(Comparison::Equal, own, value)
-            | Op::Compare(Comparison::Equal, value, own)
-                if is_column(own) =>
-            {
-                self.literals([*value].into_iter())
-            }
-            Op::Call(Function::In, operands) if operands.first().is_some_and(is_column) => {
-                self.literals(operands[1..].iter().copied())
-            }
-            _ => None,
+            _ => self.literals(equated_to(scalars, condition, column)?.iter().copied()),
         }
     }
 

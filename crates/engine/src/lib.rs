@@ -22,7 +22,6 @@ pub mod keys;
 mod map;
 mod map_memory;
 mod max_rejects;
-mod names;
 mod plan;
 mod receipt;
 mod receipt_builder;
@@ -52,7 +51,6 @@ pub use cortado_formats::schema::{
     Layout, PlanError, Renamed, TableSchema,
 };
 pub use cortado_types::budget::{MAP_BYTES, MapError, mebi};
-use cortado_types::calendar;
 pub use cortado_types::calendar::{parse_date, parse_time, write_date, write_time};
 pub use cortado_types::interval::Interval;
 pub use cortado_types::json::Json;
@@ -67,26 +65,14 @@ pub use cortado_types::{
 pub use self::checks::Checks;
 pub use self::map::{Mapped, map_batch, map_within};
 pub use self::max_rejects::MaxRejects;
-pub use self::names::RECEIPT_FILE;
 pub use self::plan::Plan;
 pub use self::receipt::{
-    CutReceipt, Durability, PlanReceipt, QueryReceipt, ReasonReceipt, Receipt, ResultReceipt,
-    TableReceipt, thousands,
+    CutReceipt, Durability, PlanReceipt, QueryReceipt, RECEIPT_FILE, ReasonReceipt, Receipt,
+    ResultReceipt, TableReceipt, thousands,
 };
 pub use self::recompute::{Outcome, Recompute};
 pub use self::result_chunks::ResultChunks;
 pub use self::summary::SummaryFold;
-
-/// A time in seconds since the Unix epoch, in the format of reports: `2024-01-01 10:06:50`.
-#[must_use]
-pub fn timestamp_text(unix_seconds: i64) -> String {
-    let mut text = Vec::new();
-    calendar::write_date(unix_seconds.div_euclid(86_400), &mut text);
-    text.push(b' ');
-    let second = unix_seconds.rem_euclid(86_400);
-    calendar::write_time(second * calendar::NANOS_PER_SECOND, &mut text);
-    String::from_utf8_lossy(&text).into_owned()
-}
 
 /// The plan of the four reports of a coffee-shop chain.
 pub const COFFEE: &str = include_str!("../../../plans/coffee.toml");

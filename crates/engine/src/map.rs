@@ -17,7 +17,7 @@ use cortado_protocol::{META_SLOT, Slot};
 use cortado_types::batch::{Batch, Column, ERROR, VALUE, Values};
 use cortado_types::budget::{MAP_BYTES, MapError};
 use cortado_types::wire::put_uint;
-use cortado_types::{ColumnType, Language};
+use cortado_types::{ColumnType, Language, rows_where};
 
 use crate::map_memory::map_bytes;
 use crate::plan::{Keying, Pipeline, Plan, Shape};
@@ -218,14 +218,7 @@ fn select(pipeline: &Pipeline, evaluation: &Evaluation<'_>, rows: usize) -> Sele
     match pipeline.filter.map(|filter| evaluation.column(filter)) {
         None => selection.rows = (0..rows as u32).collect(),
         Some(Column { values: Values::Numbers(values), states }) if states.is_empty() => {
-            // Every row is written and kept only if it passes: a branch could not be predicted.
-            selection.rows = vec![0; rows + 1];
-            let mut passed = 0;
-            for (row, value) in values.iter().enumerate() {
-                selection.rows[passed] = row as u32;
-                passed += usize::from(*value != 0);
-            }
-            selection.rows.truncate(passed);
+            selection.rows = rows_where(values.iter().map(|value| *value != 0));
         }
         Some(filter) => {
             for row in 0..rows {

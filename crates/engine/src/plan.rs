@@ -31,7 +31,7 @@ use cortado_logical::{StoredColumn, StoredTable, StreamTable, ViewTable};
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::view::KeyRange;
 use cortado_protocol::{Rules, content_hash};
-use cortado_types::{ColumnType, Language};
+use cortado_types::{ColumnType, Language, instant};
 use toml::de::DeTable;
 pub(crate) use types::{Keying, Pipeline, Shape};
 
@@ -108,7 +108,7 @@ impl Plan {
         let document = DeTable::parse(text).map_err(|error| {
             source.error(error.span().map_or(0, |span| span.start), error.message())
         })?;
-        let root = Table::root(source, &document);
+        let root = Table::root(source, "the plan", &document);
         root.only(&["name", "max_rejects", "tables", "queries", "sniffed", "given"])?;
         let name = root.required("name")?.text()?.text;
         let max_rejects = root.optional("max_rejects").map(|value| {
@@ -216,11 +216,9 @@ impl Plan {
 
     /// The text of `now()`, if it has that value.
     pub(crate) fn now(&self) -> Option<String> {
-        let (now, mut text) = (
-            cortado_types::instant::from_nanos(i128::from(self.compiled.found.now_us?) * 1_000)?,
-            Vec::new(),
-        );
-        cortado_types::Type::Timestamp.write(now.into(), &mut text);
+        let now = instant::from_nanos(i128::from(self.compiled.found.now_us?) * 1_000)?;
+        let mut text = Vec::new();
+        instant::write(now, &mut text);
         String::from_utf8(text).ok()
     }
 

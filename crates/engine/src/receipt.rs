@@ -4,10 +4,10 @@
 
 use cortado_exec::error::FinalError;
 use cortado_exec::report::ReportFile;
-use cortado_protocol::content_hash;
 use serde::{Deserialize, Serialize};
 
-use crate::names::RECEIPT_FILE;
+/// Name of the receipt among the result files.
+pub const RECEIPT_FILE: &str = "receipt.json";
 
 pub(crate) const FORMAT: u32 = 1;
 
@@ -228,24 +228,6 @@ impl Receipt {
             &|| "the results are not those of the queries".to_owned(),
         );
         expect(self.summary == self.sentence(), &|| "the summary says something else".to_owned());
-        if problems.is_empty() { Ok(()) } else { Err(problems) }
-    }
-
-    /// Compares result files, without the receipt, with the entries of the receipt.
-    ///
-    /// # Errors
-    /// One sentence for each difference.
-    pub fn check_results(&self, files: &[ReportFile]) -> Result<(), Vec<String>> {
-        let mut problems = Vec::new();
-        for result in &self.results {
-            match files.iter().find(|file| file.name == result.name) {
-                None => problems.push(format!("'{}' is missing", result.name)),
-                Some(file) if hex(content_hash(&file.bytes)) != result.hash => {
-                    problems.push(format!("'{}' is not what was computed", result.name));
-                }
-                Some(_) => {}
-            }
-        }
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 

@@ -34,7 +34,6 @@ impl SummaryFold {
             return Err(FinalError::Spec(format!("expected {} tables", schemas.len())));
         }
         let mut tables = Vec::with_capacity(schemas.len());
-        let mut lost = 0;
         for (at, summary) in self.tables.iter().enumerate() {
             let declared = ends[at];
             if !summary.coverage.is_complete(declared) || summary.coverage.count() != declared {
@@ -42,21 +41,17 @@ impl SummaryFold {
                 let table = schemas[at].name.clone();
                 return Err(FinalError::Coverage { table, found, declared });
             }
-            lost += declared - summary.coverage.count();
             let files = spec.tables[at].files.len() as u64;
             tables.push(table_receipt(&schemas[at].name, files, declared, summary));
         }
-        let (missing, twice) = self.compare(folded)?;
+        self.compare(folded)?;
         let stored = self.plan.stored();
         let is_mask = |table: &StoredTable| {
             !table.loads.is_empty() && stored.iter().any(|other| other.masks == table.loads)
         };
         tables.extend(stored.iter().filter(|table| !is_mask(table)).map(stored_receipt));
         let queries = self.plan.compiled().results.iter().flat_map(|result| {
-            let receipt = |at: &usize| {
-                self.query_receipt(&result.name, *at, self.plan.pipelines()[*at].table)
-            };
-            result.pipelines.iter().map(receipt)
+            result.pipelines.iter().map(|at| self.query_receipt(&result.name, *at))
         });
         let result = |file: &Report| {
             let (bytes, hash) = (file.content.len(), hex(hash_of(&file.content)?));
@@ -67,8 +62,9 @@ impl SummaryFold {
             summary: String::new(),
             plan: PlanReceipt { name: self.plan.name().to_owned(), hash: hex(self.plan.hash()) },
             durability,
-            batches_lost: lost + missing,
-            batches_twice: twice,
+            // The checks above have ruled both out.
+            batches_lost: 0,
+            batches_twice: 0,
             tables,
             cuts: self.cuts(),
             now: self.plan.now(),
@@ -94,10 +90,8 @@ impl SummaryFold {
             .collect()
     }
 
-    /// Compares what the slots folded with what was made of the batches; returns how many sections
-    /// are missing and how many were folded too often.
-    fn compare(&self, folded: &[Tally]) -> Result<(u64, u64), FinalError> {
-        let (mut missing, mut twice) = (0, 0);
+    /// Checks that the slots folded exactly what was made of the batches.
+    fn compare(&self, folded: &[Tally]) -> Result<(), FinalError> {
         for count in self.tables.iter().flat_map(|table| &table.pipelines) {
             let pipeline = count.pipeline as usize;
             let (made, folded) = (count.made, folded.get(pipeline).copied().unwrap_or_default());
@@ -108,24 +102,22 @@ impl SummaryFold {
                 let (made, folded) = (made.sections, folded.sections);
                 return Err(FinalError::Tally { query, made, folded });
             }
-            missing += made.sections.saturating_sub(folded.sections);
-            twice += folded.sections.saturating_sub(made.sections);
         }
-        Ok((missing, twice))
+        Ok(())
     }
 
-    fn query_receipt(&self, output: &str, pipeline: usize, table: usize) -> QueryReceipt {
+    fn query_receipt(&self, output: &str, pipeline: usize) -> QueryReceipt {
+        let table = self.plan.pipelines()[pipeline].table;
         let summary = &self.tables[table];
         let count = summary.pipelines.iter().find(|count| count.pipeline as usize == pipeline);
-        let (passed, filtered, rejected) =
-            count.map_or((0, 0, 0), |count| (count.passed, count.filtered, count.rejected));
+        let count = count.copied().unwrap_or_default();
         QueryReceipt {
             output: output.to_owned(),
             table: self.plan.tables()[table].name.clone(),
             rows_in: summary.rows.saturating_sub(summary.rejected),
-            rows_passed: passed,
-            rows_filtered: filtered,
-            rows_rejected: rejected,
+            rows_passed: count.passed,
+            rows_filtered: count.filtered,
+            rows_rejected: count.rejected,
             rejected: reasons(summary, Some(pipeline as u32)),
         }
     }

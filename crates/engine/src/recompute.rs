@@ -146,7 +146,7 @@ impl Recompute {
         Ok(())
     }
 
-    /// Adds a [page](crate::view::View::page) of the view with this name. A view that the plan reads has at least one.
+    /// Adds a [page](crate::view::View::page_with) of the view with this name. A view that the plan reads has at least one.
     ///
     /// # Errors
     /// If a scratch file can't be written.

@@ -6,8 +6,8 @@
 
 mod failure;
 mod rows;
-mod sentence;
 
+use cortado_exec::accumulate::TOO_MANY;
 use cortado_formats::columns::Columns;
 use cortado_formats::decode::{Problem, has_columns};
 use cortado_formats::schema::TableSchema;
@@ -16,8 +16,8 @@ use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::{BatchHeader, JobSpec, TableTotal};
 use cortado_protocol::limits::REJECTS_KEPT;
 use cortado_protocol::{Coverage, content_hash, frame};
-use cortado_types::Tally;
 use cortado_types::wire::DeltaError;
+use cortado_types::{Diagnostic, Tally};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::failure::Failure;
@@ -33,7 +33,7 @@ const REASONS: usize = 4_096;
 pub(crate) const NO_DATA: u32 = u32::MAX;
 
 /// Counts of the rows of a batch or table in one pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PipelineCount {
     pub(crate) pipeline: u32,
     pub(crate) passed: u64,
@@ -240,10 +240,7 @@ impl SummaryFold {
             let pipelines = plan.pipelines().iter().enumerate().filter(|(_, s)| s.table == table);
             let none = |(pipeline, _): (usize, _)| PipelineCount {
                 pipeline: pipeline as u32,
-                passed: 0,
-                filtered: 0,
-                rejected: 0,
-                made: Tally::default(),
+                ..PipelineCount::default()
             };
             TableSummary { pipelines: pipelines.map(none).collect(), ..TableSummary::default() }
         });
@@ -279,6 +276,17 @@ impl SummaryFold {
         self.tables.get(table).map(total).unwrap_or_default()
     }
 
+    /// The sentence with which a job of SQL fails, if one of its rows does that.
+    pub(crate) fn failure(&self, spec: &JobSpec) -> Option<Diagnostic> {
+        let mut tables = self.tables.iter().zip(self.plan.tables()).zip(&spec.tables);
+        tables.find_map(|((summary, table), files)| {
+            let failure = summary.failure.as_ref()?;
+            let file =
+                files.files.get(failure.file as usize).map_or(&table.name, |file| &file.name);
+            Some(failure.message(table, file, self.plan.target_columns()))
+        })
+    }
+
     /// Rejected rows of a table in the order of files and lines: the first 1,000, and at most 250
     /// of each batch.
     #[must_use]
@@ -298,7 +306,7 @@ impl SummaryFold {
 impl TableSummary {
     fn merge(&mut self, number: u64, summary: BatchSummary<String>) -> Result<(), DeltaError> {
         let add = |to: &mut u64, value: u64| {
-            *to = to.checked_add(value).ok_or(DeltaError::Malformed("count beyond 64 bits"))?;
+            *to = to.checked_add(value).ok_or(TOO_MANY)?;
             Ok::<_, DeltaError>(())
         };
         add(&mut self.bytes, summary.bytes)?;
@@ -330,10 +338,8 @@ impl TableSummary {
         if self.kept.len() > 2 * REJECTS_KEPT {
             self.kept = self.first_kept();
         }
-        let mut mixed = [0; 16];
-        mixed[..8].copy_from_slice(&number.to_le_bytes());
-        mixed[8..].copy_from_slice(&summary.content.to_le_bytes());
-        self.content = self.content.wrapping_add(content_hash(&mixed));
+        let mixed = [number, summary.content].map(u64::to_le_bytes);
+        self.content = self.content.wrapping_add(content_hash(mixed.as_flattened()));
         self.coverage.insert(number);
         Ok(())
     }

@@ -168,7 +168,6 @@ fn tampering_is_found() {
     assert_eq!(file.name, RECEIPT_FILE);
     let receipt = Receipt::parse(&file.bytes).unwrap();
     receipt.check().unwrap();
-    receipt.check_results(&files).unwrap();
     assert_eq!(receipt.to_file(), file);
     let tampered = |change: fn(&mut Receipt)| {
         let mut copy = receipt.clone();
@@ -184,11 +183,6 @@ fn tampering_is_found() {
     tampered(|r| r.durability.min_copies = 4);
     tampered(|r| r.summary.push('!'));
     tampered(|r| drop(r.results.pop()));
-    files[0].bytes = [&files[0].bytes[..], b"x"].concat().into();
-    assert_eq!(
-        receipt.check_results(&files),
-        Err(vec!["'q1.csv' is not what was computed".into()])
-    );
     let unknown =
         String::from_utf8(file.bytes.to_vec()).unwrap().replacen("\"format\"", "\"former\"", 1);
     assert!(Receipt::parse(unknown.as_bytes()).is_err());

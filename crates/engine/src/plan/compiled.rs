@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use cortado_exec::dataflow::{Dataflow, Scan, Source};
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::{Mapped, lower};
-use cortado_expr::CompileError;
-use cortado_expr::Program;
+use cortado_expr::{CompileError, Program};
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{Logical, Relation, StoredTable, StreamTable, Table, Upload, ViewTable};
 use cortado_sql::Write;
@@ -16,7 +15,7 @@ use cortado_types::{ColumnType, Language, Type};
 use super::types::{Keying, Pipeline, Shape};
 use crate::keys::KeyScans;
 use crate::max_rejects::MaxRejects;
-use crate::names::RECEIPT_FILE;
+use crate::receipt::RECEIPT_FILE;
 use crate::view::ranges::Ranges;
 
 /// A plan as both front ends make it: the pipelines of the mapping, and the dataflow behind them.

@@ -28,11 +28,9 @@ pub(super) fn check(work: &Work, catalog: &Catalog, outcome: Outcome) -> Outcome
             pattern,
             Doubt { about: Doubted::Column(_) | Doubted::Words(_) | Doubted::Strings(_), .. },
         )) if catalog.sampled.contains(pattern) => Err(Unprepared::NeedsAllRows(pattern.clone())),
-        Some((_, doubt)) => Err(SqlError {
-            code: SqlState::INVALID_TEXT,
-            ..SqlError::new(doubt.message.clone(), None)
+        Some((_, doubt)) => {
+            Err(SqlError::new(doubt.message.clone(), None).coded(SqlState::INVALID_TEXT).into())
         }
-        .into()),
     }
 }
 

@@ -16,8 +16,7 @@ pub(super) fn description(files: &FileTable, times: &FileTimes) -> Option<Value>
     if !is_time && guessed_type != Type::Text || guessed.get("empty").is_some() {
         return None;
     }
-    let is_parquet =
-        files.options.get("format").and_then(Value::as_str) == Some(Format::Parquet.key());
+    let is_parquet = has_format(files, Format::Parquet);
     let own =
         target.format.as_deref().filter(|own| !is_time || !is_parquet && items(own).is_some());
     if own.is_none() && target.zone.is_none() {
@@ -35,6 +34,10 @@ pub(super) fn description(files: &FileTable, times: &FileTimes) -> Option<Value>
 /// Whether the description turns texts into times.
 pub(super) fn is_text(catalog: &Catalog, times: &FileTimes) -> bool {
     type_of(&catalog.files[&times.pattern].columns[times.column].1) == Some(Type::Text)
+}
+
+pub(super) fn has_format(files: &FileTable, format: Format) -> bool {
+    files.options.get("format").and_then(Value::as_str) == Some(format.key())
 }
 
 pub(super) fn type_of(described: &Value) -> Option<Type> {
@@ -58,11 +61,8 @@ fn formats(own: Option<&str>, guessed: Option<&Value>) -> Option<Value> {
 
 /// The parts of a format that is a pattern.
 fn items(format: &str) -> Option<Vec<Item>> {
-    if let Ok(TimeFormat::Pattern(items)) = TimeFormat::parse(format, false) {
-        Some(items)
-    } else {
-        None
-    }
+    let Ok(TimeFormat::Pattern(items)) = TimeFormat::parse(format, false) else { return None };
+    Some(items)
 }
 
 /// The same, without the differences between the parts of a date that have two digits.

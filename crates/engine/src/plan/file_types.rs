@@ -9,7 +9,7 @@ use cortado_sql::{Catalog, SqlError, Unprepared};
 use cortado_types::{SqlState, Type};
 
 use super::compiled::Planned;
-use super::file_times;
+use super::file_times::{self, has_format};
 
 pub(super) type Outcome = Result<(Planned, Catalog), Unprepared>;
 
@@ -34,12 +34,7 @@ pub(super) fn settle(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> 
     spelled.retain(|(pattern, column)| is_plain(&catalog.files[pattern], *column));
     let mut retyped = std::mem::take(&mut planned.0.found.retyped);
     retyped.retain(|own| !spelled.contains(&(own.pattern.clone(), own.column)));
-    retyped.extend(spelled.into_iter().map(|(pattern, column)| Retyped {
-        pattern,
-        column,
-        loss: Loss::Characters,
-        is_used: false,
-    }));
+    retyped.extend(spelled.iter().map(|(pattern, column)| as_text(pattern, *column)));
     let (mut kept, free): (Vec<_>, Vec<_>) = retyped
         .into_iter()
         .filter(|column| can_retype(&catalog.files[&column.pattern], column))
@@ -84,6 +79,11 @@ fn with_stream_times(
     }
     best.0.0.warnings.extend(warnings);
     Ok(best)
+}
+
+/// Has a column read as the characters that the files have.
+fn as_text(pattern: &str, column: usize) -> Retyped {
+    Retyped { pattern: pattern.to_owned(), column, loss: Loss::Characters, is_used: false }
 }
 
 fn doubt(message: String) -> Unprepared {
@@ -164,12 +164,7 @@ fn with_typed_cells(catalog: &Catalog, plan: &impl Fn(&Catalog) -> Outcome) -> O
         for (column, (_, ty)) in files.columns.iter_mut().enumerate() {
             let Some(otherwise) = ty.get("otherwise") else { continue };
             *ty = otherwise.clone();
-            texts.push(Retyped {
-                pattern: pattern.clone(),
-                column,
-                loss: Loss::Characters,
-                is_used: false,
-            });
+            texts.push(as_text(pattern, column));
         }
     }
     if texts.is_empty() || matches!(plan(&typed), Err(Unprepared::Wrong(_))) {
@@ -189,13 +184,7 @@ fn with_irregular_texts(catalog: &Catalog) -> Option<Catalog> {
     let mut texts = Vec::new();
     for (pattern, files) in &catalog.files {
         let columns = (0..files.columns.len()).filter(|at| is_irregular(&files.columns[*at].1));
-        let as_text = |column| Retyped {
-            pattern: pattern.clone(),
-            column,
-            loss: Loss::Characters,
-            is_used: false,
-        };
-        texts.extend(columns.map(as_text).filter(|text| can_retype(files, text)));
+        texts.extend(columns.map(|at| as_text(pattern, at)).filter(|text| can_retype(files, text)));
     }
     (!texts.is_empty()).then(|| with_types(catalog, &texts))
 }
@@ -229,10 +218,6 @@ fn needs_all_rows(files: &FileTable, outcome: &Outcome) -> bool {
         },
         Err(_) => false,
     }
-}
-
-fn has_format(files: &FileTable, format: Format) -> bool {
-    files.options.get("format").and_then(toml::Value::as_str) == Some(format.key())
 }
 
 fn with_types(catalog: &Catalog, retyped: &[Retyped]) -> Catalog {

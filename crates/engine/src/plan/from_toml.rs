@@ -1,14 +1,13 @@
 //! Makes the logical plan of the queries of a TOML plan.
 
-use cortado_expr::CompileError;
-use cortado_expr::Program;
+use cortado_expr::{CompileError, Program};
 use cortado_formats::schema::TableSchema;
 use cortado_logical::{
     ColumnId, Join, JoinKey, JoinKind, Logical, Output, Relation, Scalars, SortKey, Top, Upload,
 };
 
 use super::compiled::Compiled;
-use super::types::{Order, Query};
+use super::types::Query;
 
 /// Completes a plan that has its pipelines and keyings.
 pub(super) fn complete(
@@ -33,11 +32,7 @@ pub(super) fn complete(
 fn output(query: &Query, scalars: &mut Scalars) -> Output {
     let ids: Vec<ColumnId> =
         query.columns.iter().map(|(name, ty)| scalars.declare(name, ty.ty)).collect();
-    let key = |by: &Order| SortKey {
-        column: ids[by.column],
-        descending: by.descending,
-        nulls_first: false,
-    };
+    let key = |by: &SortKey| SortKey { column: ids[by.column], ..*by };
     let columns = ids.iter().copied().zip(query.base.iter().copied()).collect();
     let mut relation = Relation::Upload { upload: Upload::Pipeline(query.pipeline), columns };
     if let Some(having) = &query.having {
@@ -46,11 +41,8 @@ fn output(query: &Query, scalars: &mut Scalars) -> Output {
                 .filter(vec![scalars.program.import(&having.program, having.filter, |at| ids[at])]);
     }
     if let Some(top) = &query.top {
-        let (per, by) = (
-            top.per.iter().map(|at| ids[*at]).collect(),
-            top.by.iter().chain(&top.ties).map(key).collect(),
-        );
-        let top = Top { per, by, offset: 0, n: top.n, all_ties: top.all_ties };
+        let per = top.per.iter().map(|at| ids[*at]).collect();
+        let top = Top { per, by: top.by.iter().map(key).collect(), ..*top };
         relation = Relation::Top { input: Box::new(relation), top };
     }
     let mut added = ids[query.base.len()..].iter().copied();

@@ -1,7 +1,6 @@
 //! The state of the parser while it reads the queries of a plan.
 
-use cortado_expr::CompileError;
-use cortado_expr::{Compiler, Program};
+use cortado_expr::{CompileError, Compiler, Program};
 use cortado_formats::schema::TableSchema;
 use cortado_formats::schema::document::Source;
 use cortado_types::ColumnType;

@@ -7,7 +7,7 @@ use cortado_expr::{Aggregate, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, Relation, Scalars, Upload};
 use cortado_types::Type;
 
-use super::types::{Pipeline, Shape};
+use super::types::{Pipeline, Shape, place_in};
 
 /// The pipelines of a plan, while they are found.
 #[derive(Default)]
@@ -78,13 +78,8 @@ impl Uploads {
                 let mut aggregates: Vec<_> =
                     aggregates.iter().map(|(_, aggregate)| *aggregate).collect();
                 aggregates.extend(columns.is_empty().then(Aggregate::count));
-                (
-                    chain,
-                    Shape::Groups {
-                        keys: keys.iter().map(|(_, node)| *node).collect(),
-                        aggregates,
-                    },
-                )
+                let keys = keys.iter().map(|(_, node)| *node).collect();
+                (chain, Shape::Groups { keys, aggregates })
             })
         } else {
             Chain::of(relation, scalars).map(|chain| {
@@ -105,15 +100,8 @@ impl Uploads {
 
     /// The pipeline that gives a chain's result this shape. Equal ones are shared.
     pub(super) fn add(&mut self, chain: &Chain, shape: &Shape, scalars: &mut Scalars) -> usize {
-        let table =
-            self.tables.iter().position(|table| table.files == chain.files).unwrap_or_else(|| {
-                self.tables.push(Uploaded {
-                    files: chain.files,
-                    needed: Vec::new(),
-                    program: Program::default(),
-                });
-                self.tables.len() - 1
-            });
+        let new = Uploaded { files: chain.files, needed: Vec::new(), program: Program::default() };
+        let table = place_in(&mut self.tables, new, |old, new| old.files == new.files);
         let filter = all_of(&chain.conditions, scalars);
         let Uploaded { needed, program, .. } = &mut self.tables[table];
         let mut import = |scalars: &Scalars, node| {
@@ -121,11 +109,7 @@ impl Uploads {
                 return program.apply(Op::Null, scalars.ty(node));
             }
             let node = program.import(&scalars.program, node, |column| {
-                let place = chain.places.get(&column).copied().unwrap_or_default();
-                needed.iter().position(|other| *other == place).unwrap_or_else(|| {
-                    needed.push(place);
-                    needed.len() - 1
-                })
+                place_in(needed, chain.places.get(&column).copied().unwrap_or_default(), usize::eq)
             });
             program.root(node)
         };
@@ -143,11 +127,9 @@ impl Uploads {
                 aggregates: aggregates.iter().map(|aggregate| aggregate.over(&mut value)).collect(),
             },
         };
-        let same =
-            |other: &Pipeline| (other.table, other.filter, &other.shape) == (table, filter, &shape);
-        self.pipelines.iter().position(same).unwrap_or_else(|| {
-            self.pipelines.push(Pipeline { table, filter, shape, into: self.pipelines.len() });
-            self.pipelines.len() - 1
+        let new = Pipeline { table, filter, shape, into: self.pipelines.len() };
+        place_in(&mut self.pipelines, new, |old, new| {
+            (old.table, old.filter, &old.shape) == (table, filter, &new.shape)
         })
     }
 }

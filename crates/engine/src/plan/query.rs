@@ -1,7 +1,6 @@
 //! Parses the queries of a plan.
 
-use cortado_expr::CompileError;
-use cortado_expr::{Aggregate, Compiler, NodeId, Outcome, Program, parse_aggregate};
+use cortado_expr::{Aggregate, CompileError, Compiler, NodeId, Outcome, Program, parse_aggregate};
 use cortado_formats::schema::document::{Located, Source, Table, Value};
 use cortado_formats::schema::{PlanError, TableSchema};
 
@@ -9,7 +8,7 @@ use super::compiled::check_output;
 use super::names;
 use super::parser::{Columns, QueryParser, with_names};
 use super::steps::{mentioned_names, renamed};
-use super::types::{LIST_LIMIT, NODES, Pipeline, Query, Shape};
+use super::types::{LIST_LIMIT, NODES, Pipeline, Query, Shape, place_in};
 
 const KEYS: [&str; 12] = [
     "output",
@@ -64,7 +63,9 @@ impl<'a> QueryParser<'a> {
 
     pub(super) fn query(&mut self, query: &Table<'a>) -> Result<(), PlanError> {
         query.only(&KEYS)?;
-        let output = self.output_name(&query.required("output")?.text()?)?;
+        let Located { text: output, offset } = query.required("output")?.text()?;
+        let taken = self.queries.iter().map(|query| query.output.as_str());
+        check_output(&output, taken).map_err(|problem| self.source.error(offset, problem))?;
         let tables = self.sources(&query.required("from")?)?;
         let (pipeline, base, mut columns) = self.source(query, &tables, tables[0])?;
         for table in &tables[1..] {
@@ -79,10 +80,7 @@ impl<'a> QueryParser<'a> {
             }
             Some(having) => Some(self.having(&having, &output, &columns, (pipeline, &base))?),
         };
-        let top = match query.optional("top") {
-            None => None,
-            Some(top) => Some(self.top(&top.table()?, &columns)?),
-        };
+        let top = query.optional("top").map(|top| self.top(&top.table()?, &columns)).transpose()?;
         let joins = match query.optional("joins") {
             None => Vec::new(),
             Some(joins) => {
@@ -106,12 +104,9 @@ impl<'a> QueryParser<'a> {
                 .collect::<Result<Vec<_>, PlanError>>()?,
         };
         if select.is_empty() {
-            return Err(self.source.error(query.offset, "a query selects at least one column"));
+            return Err(query.error("a query selects at least one column"));
         }
-        let order = match query.optional("order_by") {
-            None => Vec::new(),
-            Some(order) => self.orders(&order.texts()?, &columns)?,
-        };
+        let order = self.orders(&query.texts("order_by")?, &columns)?;
         let limit = query.optional("limit").map(|limit| limit.count()).transpose()?;
         self.queries.push(Query {
             output,
@@ -144,13 +139,6 @@ impl<'a> QueryParser<'a> {
         } else {
             self.rows(query, tables[0], table, filter)
         }
-    }
-
-    fn output_name(&self, name: &Located) -> Result<String, PlanError> {
-        let taken = self.queries.iter().map(|query| query.output.as_str());
-        check_output(&name.text, taken)
-            .map_err(|problem| self.source.error(name.offset, problem))?;
-        Ok(name.text.clone())
     }
 
     /// Adds a pipeline without aggregation: the query's rows. The columns are in the order of the query's
@@ -255,7 +243,7 @@ impl<'a> QueryParser<'a> {
         }
         if columns.len() > LIST_LIMIT {
             let message = format!("a query has at most {LIST_LIMIT} keys and aggregates");
-            return Err(self.source.error(query.offset, message));
+            return Err(query.error(message));
         }
         let (pipeline, places) = self.shared_pipeline(table, filter, &keys, &aggregates, shares);
         let base = (0..keys.len()).chain(places.iter().map(|place| keys.len() + place)).collect();
@@ -293,17 +281,9 @@ impl<'a> QueryParser<'a> {
         let Shape::Groups { aggregates, .. } = &mut self.pipelines[at].shape else {
             return (at, Vec::new());
         };
-        let mut places = Vec::new();
-        for aggregate in wanted {
-            // The pipelines of one query have the same places, so each aggregate has its own there.
-            let same = aggregates.iter().position(|a| shares && a == aggregate);
-            let place = same.unwrap_or_else(|| {
-                aggregates.push(*aggregate);
-                aggregates.len() - 1
-            });
-            places.push(place);
-        }
-        (at, places)
+        // The pipelines of one query have the same places, so each aggregate has its own there.
+        let place = |new: &Aggregate| place_in(aggregates, *new, |old, new| shares && old == new);
+        (at, wanted.iter().map(place).collect())
     }
 }
 

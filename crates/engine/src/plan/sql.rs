@@ -1,8 +1,7 @@
 //! Plans of SQL. Their text is JSON with the queries and with what they name, and each node plans them again.
 
-use cortado_expr::CompileError;
 use cortado_expr::fuel::{self, Budget};
-use cortado_expr::{Aggregate, AggregateKind};
+use cortado_expr::{Aggregate, AggregateKind, CompileError};
 use cortado_logical::{Logical, Output, Relation, SortKey, Table, Upload};
 use cortado_sql::binder::{bind, corrections};
 use cortado_sql::optimizer::optimize;

@@ -3,12 +3,13 @@
 use cortado_expr::parse_sql;
 use cortado_formats::schema::PlanError;
 use cortado_formats::schema::document::{Located, Table};
+use cortado_logical::{SortKey, Top};
 use cortado_types::ColumnType;
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::names;
 use super::parser::{Columns, QueryParser};
-use super::types::{Join, Keying, Order, Top};
+use super::types::{Join, Keying, place_in};
 
 impl<'a> QueryParser<'a> {
     pub(super) fn column(&self, name: &Located, columns: &Columns) -> Result<usize, PlanError> {
@@ -30,11 +31,12 @@ impl<'a> QueryParser<'a> {
         })
     }
 
+    /// Nulls come last in both directions.
     pub(super) fn orders(
         &self,
         items: &[Located],
         columns: &Columns,
-    ) -> Result<Vec<Order>, PlanError> {
+    ) -> Result<Vec<SortKey>, PlanError> {
         split_list(items, columns)
             .iter()
             .map(|item| {
@@ -46,29 +48,24 @@ impl<'a> QueryParser<'a> {
                     return Err(self.source.error(item.offset, message));
                 }
                 let column = self.column(&Located { text: name, offset: item.offset }, columns)?;
-                Ok(Order { column, descending })
+                Ok(SortKey { column, descending, nulls_first: false })
             })
             .collect()
     }
 
     pub(super) fn top(&self, top: &Table<'a>, columns: &Columns) -> Result<Top, PlanError> {
         top.only(&["n", "per", "by", "ties"])?;
-        let per = match top.optional("per") {
-            None => Vec::new(),
-            Some(per) => split_list(&per.texts()?, columns)
-                .iter()
-                .map(|name| self.column(name, columns))
-                .collect::<Result<_, _>>()?,
-        };
-        let ties = top.optional("ties").map(|ties| ties.texts()).transpose()?.unwrap_or_default();
+        let per = split_list(&top.texts("per")?, columns);
+        let per = per.iter().map(|name| self.column(name, columns)).collect::<Result<_, _>>()?;
+        let ties = top.texts("ties")?;
         let all_ties = matches!(&ties[..], [only] if only.text == "all");
-        Ok(Top {
-            n: top.required("n")?.count()?,
-            per,
-            by: self.orders(&top.required("by")?.texts()?, columns)?,
-            all_ties,
-            ties: if all_ties { Vec::new() } else { self.orders(&ties, columns)? },
-        })
+        let n = top.required("n")?.count()?;
+        let mut by = self.orders(&top.required("by")?.texts()?, columns)?;
+        if !all_ties {
+            // These order the rows that are equal so far, before the remaining columns do.
+            by.extend(self.orders(&ties, columns)?);
+        }
+        Ok(Top { per, by, offset: 0, n, all_ties })
     }
 
     pub(super) fn join(
@@ -104,11 +101,9 @@ impl<'a> QueryParser<'a> {
                 return Err(self.source.error(kind.offset, message));
             }
         };
-        let keying = self.keyings.iter().position(|k| k.table == table && k.key == key);
-        let keying = keying.unwrap_or_else(|| {
-            self.keyings.push(Keying { table, key, columns: Vec::new() });
-            self.keyings.len() - 1
-        });
+        let new = Keying { table, key, columns: Vec::new() };
+        let keying =
+            place_in(&mut self.keyings, new, |old, _| (old.table, old.key) == (table, key));
         let mut picks = Vec::new();
         for item in join.required("columns")?.texts()? {
             let (name, alias) = renamed(&item, &reference);
@@ -122,11 +117,7 @@ impl<'a> QueryParser<'a> {
             }
             let ty = ColumnType { nullable: true, ..reference[column].1 };
             columns.push((alias.text, ty));
-            let kept = &mut self.keyings[keying].columns;
-            picks.push(kept.iter().position(|c| *c == column).unwrap_or_else(|| {
-                kept.push(column);
-                kept.len() - 1
-            }));
+            picks.push(place_in(&mut self.keyings[keying].columns, column, usize::eq));
         }
         Ok(Join { keying, left, picks, inner })
     }
@@ -173,11 +164,11 @@ pub(super) fn mentioned_names(
     let mut items = select.texts()?;
     let mut names: Vec<_> =
         items.iter().map(|item| names::renamed(&item.text, is_known).0).collect();
-    items.extend(query.optional("order_by").map(|v| v.texts()).transpose()?.unwrap_or_default());
+    items.extend(query.texts("order_by")?);
     if let Some(top) = query.optional("top") {
         let top = top.table()?;
         for key in ["per", "by", "ties"] {
-            items.extend(top.optional(key).map(|v| v.texts()).transpose()?.unwrap_or_default());
+            items.extend(top.texts(key)?);
         }
     }
     if let Some(joins) = query.optional("joins") {

@@ -1,6 +1,7 @@
 //! The parts of a compiled plan: pipelines, keyings and the steps after them.
 
 use cortado_expr::{Aggregate, NodeId, Program};
+use cortado_logical::{SortKey, Top};
 use cortado_types::ColumnType;
 
 /// Most queries of a plan, and most entries of any list in it.
@@ -46,7 +47,7 @@ pub(crate) struct Keying {
     pub(crate) columns: Vec<usize>,
 }
 
-/// The steps from a pipeline's rows to a result file.
+/// The steps from a pipeline's rows to a result file. They name columns by their places in `columns`.
 #[derive(Clone, Debug)]
 pub(crate) struct Query {
     pub(crate) output: String,
@@ -59,7 +60,7 @@ pub(crate) struct Query {
     pub(crate) top: Option<Top>,
     pub(crate) joins: Vec<Join>,
     pub(crate) select: Vec<(String, usize)>,
-    pub(crate) order: Vec<Order>,
+    pub(crate) order: Vec<SortKey>,
     pub(crate) limit: Option<u64>,
 }
 
@@ -69,25 +70,6 @@ pub(crate) struct Having {
     /// Its expressions, over the query's columns before joins.
     pub(crate) program: Program,
     pub(crate) filter: NodeId,
-}
-
-/// A column to order by. Nulls come last in both directions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Order {
-    pub(crate) column: usize,
-    pub(crate) descending: bool,
-}
-
-/// The first rows of each group of rows.
-#[derive(Clone, Debug)]
-pub(crate) struct Top {
-    pub(crate) n: u64,
-    pub(crate) per: Vec<usize>,
-    pub(crate) by: Vec<Order>,
-    /// Whether all rows equal to the last one by `by` stay.
-    pub(crate) all_ties: bool,
-    /// Orders rows that are equal by `by`, before the remaining columns do.
-    pub(crate) ties: Vec<Order>,
 }
 
 /// Columns of a reference table, added to a query's rows.
@@ -100,4 +82,12 @@ pub(crate) struct Join {
     pub(crate) picks: Vec<usize>,
     /// Whether rows without a match are dropped; otherwise they get nulls.
     pub(crate) inner: bool,
+}
+
+/// The place of the first item of a list that `is_same` as a new one. If there is none, the new one is appended.
+pub(super) fn place_in<T>(list: &mut Vec<T>, new: T, is_same: impl Fn(&T, &T) -> bool) -> usize {
+    list.iter().position(|old| is_same(old, &new)).unwrap_or_else(|| {
+        list.push(new);
+        list.len() - 1
+    })
 }

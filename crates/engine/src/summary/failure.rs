@@ -18,6 +18,7 @@ use super::rows::{count_lines, rejected_row};
 
 /// Most bytes of a value or a row that the sentence shows.
 const SHOWN_BYTES: usize = 300;
+const MISQUOTED: &str = "the row is quoted in another way than the sample; say how with --read quote=… or --read escape=…";
 
 /// A row with which a job fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,53 +88,39 @@ impl Failure {
         file: &str,
         target: &[StoredColumn],
     ) -> Diagnostic {
-        let code = match self.problem {
-            Problem::Fault { code, column } => {
-                if let Some(column) = column.and_then(|column| target.get(column))
-                    && code != SqlState::DIVISION_BY_ZERO
-                {
-                    let (name, ty, row) =
-                        (plain(&column.name), column.type_name(), self.row(table));
-                    let place = self.place(table, file);
-                    return code.with(format!("{place}: the row {row} gives no {ty} for the column '{name}'; nothing was stored"));
-                }
-                code
-            }
-            Problem::Value { problem: ValueProblem::NotFinite, .. }
-                if table.files.format == Some(Format::Parquet) =>
+        let is_guessed = |at: usize| table.columns.get(at).is_some_and(|column| column.is_guessed);
+        // The quote that would tell may be in the part that was cut.
+        let row = if self.text.len() > SHOWN_BYTES { b"\"" } else { &self.text[..] };
+        let (code, what) = match self.problem {
+            Problem::Fault { code, column: Some(at) }
+                if at < target.len() && code != SqlState::DIVISION_BY_ZERO =>
             {
-                SqlState::WRONG_GUESS
+                let (name, ty) = (plain(&target[at].name), target[at].type_name());
+                let row = self.row(table);
+                let why = format!("the row {row} gives no {ty} for the column '{name}'");
+                (code, why + "; nothing was stored")
             }
-            Problem::Value { column, .. }
-                if table.files.is_sampled
-                    || table.columns.get(column).is_some_and(|column| column.is_guessed) =>
-            {
-                SqlState::WRONG_GUESS
+            Problem::Fault { code, .. } => (code, self.sentence(table)),
+            Problem::Value { column, problem } => {
+                let is_parquet_nan = problem == ValueProblem::NotFinite
+                    && table.files.format == Some(Format::Parquet);
+                let was_guessed = is_parquet_nan || table.files.is_sampled || is_guessed(column);
+                let code = if was_guessed { SqlState::WRONG_GUESS } else { SqlState::INVALID_TEXT };
+                (code, self.sentence(table))
             }
-            Problem::Value { .. } => SqlState::INVALID_TEXT,
-            // The quote that would tell may be in the part that was cut.
-            problem
-                if is_misquoted(
-                    table,
-                    problem,
-                    if self.text.len() > SHOWN_BYTES { b"\"" } else { &self.text },
-                ) =>
-            {
-                let place = self.place(table, file);
-                return SqlState::WRONG_GUESS.with(format!(
-                    "{place}: the row is quoted in another way than the sample; say how with \
-                     --read quote=… or --read escape=…"
-                ));
+            problem if is_misquoted(table, problem, row) => {
+                (SqlState::WRONG_GUESS, MISQUOTED.to_owned())
             }
             Problem::Fields { .. } | Problem::Unclosed | Problem::AfterQuote | Problem::TooLong => {
-                return SqlState::INVALID_TEXT.with(self.malformed(table, file));
+                (SqlState::INVALID_TEXT, self.malformed(table))
             }
-            _ => SqlState::INVALID_ARGUMENT,
+            _ => (SqlState::INVALID_ARGUMENT, self.sentence(table)),
         };
-        code.with(self.sentence(table, file))
+        let unit = if table.files.format == Some(Format::Parquet) { "row" } else { "line" };
+        code.with(format!("{}, {unit} {}: {what}", plain(file), self.line))
     }
 
-    fn malformed(&self, table: &TableSchema, file: &str) -> String {
+    fn malformed(&self, table: &TableSchema) -> String {
         let row = shown(self.text.trim_ascii_end());
         let (cause, advice) = match self.problem {
             Problem::Fields { .. } if table.files.is_converted() => {
@@ -158,18 +145,11 @@ impl Failure {
         };
         let row = if table.files.is_converted() { String::new() } else { format!(": {row}") };
         format!(
-            "{}: the row is malformed ({cause}){row}{advice}. --max-rejects 1 leaves out one such row",
-            self.place(table, file)
+            "the row is malformed ({cause}){row}{advice}. --max-rejects 1 leaves out one such row"
         )
     }
 
-    fn place(&self, table: &TableSchema, file: &str) -> String {
-        let unit = if table.files.format == Some(Format::Parquet) { "row" } else { "line" };
-        format!("{}, {unit} {}", plain(file), self.line)
-    }
-
-    fn sentence(&self, table: &TableSchema, file: &str) -> String {
-        let place = self.place(table, file);
+    fn sentence(&self, table: &TableSchema) -> String {
         let misfit = match self.problem {
             Problem::Value { column, problem } => table.columns.get(column).zip(Some(problem)),
             _ => None,
@@ -180,14 +160,14 @@ impl Failure {
                 _ => "let 'where' or 'case' leave such rows out",
             };
             return format!(
-                "{place}: an expression can't be computed for the row {}; {why}",
+                "an expression can't be computed for the row {}; {why}",
                 self.row(table)
             );
         };
         let (name, ty) = (plain(&column.name), column.ty.ty);
         let origin = if column.is_guessed { ", which was guessed from a sample" } else { "" };
         format!(
-            "{place}: the value '{}' does not fit column '{name}' of type {ty}{origin}; say {}",
+            "the value '{}' does not fit column '{name}' of type {ty}{origin}; say {}",
             shown(&self.text),
             self.advice(table, column, problem)
         )

@@ -6,8 +6,7 @@
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::lost_column;
 use cortado_exec::operators::expressions::Expressions;
-use cortado_expr::CompileError;
-use cortado_expr::{Aggregate, NodeId};
+use cortado_expr::{Aggregate, CompileError, NodeId};
 use cortado_logical::{ColumnId, Logical, Output, Relation, Scalars, Table};
 use cortado_protocol::Rules;
 use cortado_sql::binder::bind_view;
@@ -53,7 +52,7 @@ impl BoundView {
     pub(super) fn new(query: &Query, catalog: &Catalog) -> Result<Self, Unprepared> {
         rules::check_text(query, catalog.language).map_err(|error| query.placed(error))?;
         match bind_view(query, catalog) {
-            Err(Unprepared::NeedsFiles(_)) => Err(refusal(rules::FILES.to_owned(), query)),
+            Err(Unprepared::NeedsFiles(_)) => Err(refusal(rules::FILES, query)),
             bound => match Self::of(bound?).map_err(|why| refusal(why, query))? {
                 bound if bound.halves.having.is_empty() || catalog.language >= Language::V2 => {
                     Ok(bound)

@@ -5,9 +5,8 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use cortado_exec::error::FinalError;
 use cortado_exec::operators::expressions::Expressions;
-use cortado_expr::CompileError;
 use cortado_expr::fuel::{self, Budget};
-use cortado_expr::{Aggregate, AggregateKind, Arithmetic, Function, Op};
+use cortado_expr::{Aggregate, AggregateKind, Arithmetic, CompileError, Function, Op};
 use cortado_logical::ViewTable;
 use cortado_protocol::Rules;
 use cortado_sql::binder::corrections;
@@ -18,7 +17,7 @@ use cortado_types::{Field, Language, Numeric, Settings, Type};
 use super::bound::BoundView;
 use super::definition::Definition;
 use super::folder::Folder;
-use super::key::{self, NO_WINDOW};
+use super::key::{self, FirstKey, NO_WINDOW};
 use super::merger::Merger;
 use super::planner::ViewPlan;
 
@@ -232,25 +231,18 @@ impl View {
 
     /// How its keys begin.
     #[must_use]
-    pub fn first_key(&self) -> key::FirstKey {
-        let keys = &self.plan.grouping.keys;
-        match keys.first().filter(|_| keys.len() > usize::from(self.plan.window.is_some())) {
-            None => key::FirstKey::Absent,
-            Some(column) if column.ty.is_bytes() => key::FirstKey::Bytes,
-            Some(_) => key::FirstKey::Number,
-        }
+    pub fn first_key(&self) -> FirstKey {
+        let keys = &self.plan.grouping.keys[..self.plan.plain_keys()];
+        keys.first().map_or(FirstKey::Absent, FirstKey::of_column)
     }
 
     /// Whether a key has one of the listed values at each of some places; see `KeyRange::later`. A damaged key has them, so that its
     /// reader fails.
     #[must_use]
     pub fn has_values(&self, mut key: &[u8], listed: &[(usize, Vec<Vec<u8>>)]) -> bool {
-        let keys = &self.plan.grouping.keys;
-        let count = keys.len() - usize::from(self.plan.window.is_some());
-        for (place, column) in keys[..count].iter().enumerate() {
-            let form =
-                if column.ty.is_bytes() { key::FirstKey::Bytes } else { key::FirstKey::Number };
-            let Some(value) = form.of(key) else { break };
+        let keys = &self.plan.grouping.keys[..self.plan.plain_keys()];
+        for (place, column) in keys.iter().enumerate() {
+            let Some(value) = FirstKey::of_column(column).of(key) else { break };
             let lacks =
                 |values: &[Vec<u8>]| values.binary_search_by(|own| own[..].cmp(value)).is_err();
             if listed.iter().any(|(at, values)| *at == place && lacks(values)) {

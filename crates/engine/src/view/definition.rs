@@ -120,15 +120,7 @@ impl Definition {
         let stored = |Frozen { name, columns, .. }: &Frozen| {
             let column = |Field { name, ty }| StoredColumn::new(name, ty);
             let columns = columns.iter().cloned().map(column).collect();
-            (
-                name.clone(),
-                StoredTable {
-                    name: name.clone(),
-                    owner: String::new(),
-                    columns,
-                    ..StoredTable::default()
-                },
-            )
+            (name.clone(), StoredTable { name: name.clone(), columns, ..StoredTable::default() })
         };
         Catalog {
             streams: [(self.stream.clone(), stream)].into(),

@@ -12,7 +12,7 @@ use cortado_exec::partial::Grouped;
 use cortado_expr::NodeId;
 use cortado_types::batch::VALUE;
 use cortado_types::rows_where;
-use cortado_types::wire::Cell;
+use cortado_types::wire::{Cell, put_nullable};
 
 use super::attempt::{Attempt, halves, numbers, too_long, too_many_rows};
 use super::definition::{BODY_BYTES, Definition};
@@ -105,7 +105,7 @@ impl<'v> Folder<'v> {
     pub fn first_key_of(&self, events: &EventChunk, event: usize) -> Option<Vec<u8>> {
         let (input, mut key) = (self.plan.key_input.as_slice(), Vec::new());
         // A null may be a value that does not fit its column.
-        key::put_value(&mut key, Some(events.pick(input).ok()?.vectors.first()?.cell(event)?));
+        put_nullable(&mut key, Some(events.pick(input).ok()?.vectors.first()?.cell(event)?));
         Some(key)
     }
 
@@ -200,7 +200,7 @@ impl<'v> Folder<'v> {
                     .for_each(|(histogram, state)| histogram.encode(state));
             }
             for (state, row) in states.iter_mut().zip(rows.iter().map(|row| *row as usize)) {
-                plain.iter().for_each(|vector| key::put_value(&mut key, vector.cell(row)));
+                plain.iter().for_each(|vector| put_nullable(&mut key, vector.cell(row)));
                 key::put_window(&mut key, window.first().and_then(|vector| vector.cell(row)));
                 emit(&key, panes[row], state);
                 key.clear();

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use cortado_protocol::view::UnknownColumns;
+use cortado_types::wire::put_nullable;
 
 use super::inherited::{EarlierState, EarlierValue, Inherited, Shelf};
 use super::lineage::Lineage;
@@ -21,7 +22,7 @@ use super::meaning::Meanings;
 use super::merger::Merger;
 use super::recast::{self, StateTypes};
 use super::rows::Having;
-use super::{Heir, View, key};
+use super::{Heir, View};
 use crate::FinalError;
 
 /// The change from one view to the next, at one moment.
@@ -100,7 +101,7 @@ impl<'v> Inheritance<'v> {
             false => None,
         };
         after.add(&std::mem::take(&mut state))?;
-        after.replace_inherited(row, shelf);
+        (after.inherited.row, after.inherited.shelf) = (row, shelf);
         after.take(&mut state);
         Ok(state)
     }
@@ -168,7 +169,7 @@ impl<'v> Inheritance<'v> {
         let Heir { old, new, old_meanings } = &self.heir;
         let (mut merger, mut bare) = (old.merger(), Vec::new());
         merger.add(before)?;
-        merger.replace_inherited(None, Shelf::default());
+        (merger.inherited.row, merger.inherited.shelf) = (None, Shelf::default());
         merger.take(&mut bare);
         let (shown, computed) =
             (old.values(key, before, old_meanings)?, old.values(key, &bare, old_meanings)?);
@@ -248,7 +249,7 @@ impl View {
         let values = vectors.zip(self.columns()).zip(&meanings.columns);
         Ok(Vec::from_iter(values.map(|((vector, column), expression)| {
             let (mut bytes, meaning) = (Vec::new(), meanings.population.meaning_of(*expression));
-            key::put_value(&mut bytes, vector.cell(0));
+            put_nullable(&mut bytes, vector.cell(0));
             EarlierValue { column: column.clone(), meaning, bytes }
         })))
     }

@@ -21,22 +21,6 @@ pub(super) struct Inherited {
     pub(super) shelf: Shelf,
 }
 
-/// The stored forms of [`Inherited`], by the protocol that brought them. The later one is the earlier one and a shelf, so
-/// the length tells them apart.
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Format {
-    V24(InheritedV24),
-    V25(Inherited),
-}
-
-/// What a row without a shelf has inherited.
-#[derive(Serialize, Deserialize)]
-struct InheritedV24 {
-    unknown: BTreeSet<usize>,
-    row: Option<Vec<u8>>,
-}
-
 /// What a row keeps for later definitions. It covers exactly the retired events that the row had when it was inherited,
 /// so it ends when a further event joins them: from then on it could only give a sum that is too small.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,23 +64,20 @@ impl Inherited {
         unknown.is_empty() && row.is_none() && shelf.is_empty()
     }
 
-    /// Appends it in the oldest format that holds it.
-    pub(super) fn encode(self, out: &mut Vec<u8>) {
+    /// Appends it without its shelf if that is empty. The length tells the two forms apart.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
         if self.is_empty() {
             return;
         }
-        let stored = match self.shelf.is_empty() {
-            true => Format::V24(InheritedV24 { unknown: self.unknown, row: self.row }),
-            false => Format::V25(self),
-        };
-        out.extend_from_slice(&frame::to_postcard(&stored));
+        out.extend_from_slice(&match self.shelf.is_empty() {
+            true => frame::to_postcard(&(&self.unknown, &self.row)),
+            false => frame::to_postcard(self),
+        });
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DeltaError> {
         let read = match frame::from_postcard(bytes) {
-            Ok(InheritedV24 { unknown, row }) => {
-                Some(Self { unknown, row, shelf: Shelf::default() })
-            }
+            Ok((unknown, row)) => Some(Self { unknown, row, shelf: Shelf::default() }),
             Err(_) => frame::from_postcard::<Self>(bytes).ok(),
         };
         read.filter(|read| !read.is_empty()).ok_or(DeltaError::Malformed("trailing bytes"))

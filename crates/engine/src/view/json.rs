@@ -161,10 +161,8 @@ impl Writer<'_> {
     }
 
     fn only_keys(&mut self, key: &[u8], last: &str) -> Result<(), FinalError> {
-        let mut values: Vec<_> =
-            self.view.plan.keys.iter().zip(self.view.plan.key_values(key)?.vectors).collect();
-        values.sort_by_key(|(column, _)| **column);
-        values.iter().try_for_each(|(column, vector)| self.member(**column, vector, 0))?;
+        let values = self.view.plan.key_values(key)?;
+        values.iter().try_for_each(|(column, vector)| self.member(*column, vector, 0))?;
         self.line.push_str(last);
         self.end_row();
         Ok(())

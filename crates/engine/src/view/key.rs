@@ -2,18 +2,12 @@
 //! windows do. No key begins with another one.
 
 use cortado_protocol::content_hash;
+use cortado_types::ColumnType;
 use cortado_types::wire::{Cell, DeltaError, Reader};
 use serde::{Deserialize, Serialize};
 
 /// The window of a row that has none.
 pub(super) const NO_WINDOW: i64 = i64::MAX;
-
-/// Appends the value of a key; `None` is null.
-#[inline]
-pub(super) fn put_value(out: &mut Vec<u8>, value: Option<Cell<'_>>) {
-    out.push(u8::from(value.is_some()));
-    value.inspect(|value| value.put(out));
-}
 
 /// Ends a key.
 #[inline]
@@ -41,6 +35,10 @@ pub enum FirstKey {
 }
 
 impl FirstKey {
+    pub(super) fn of_column(column: &ColumnType) -> Self {
+        if column.ty.is_bytes() { Self::Bytes } else { Self::Number }
+    }
+
     /// Its bytes in the key of a row, or in a prefix of that; `None` if the prefix is too short.
     #[must_use]
     #[inline]

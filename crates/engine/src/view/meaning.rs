@@ -12,7 +12,7 @@ use cortado_expr::{Aggregate, Arithmetic, Comparison, Function, NodeId, Op, Stat
 use cortado_logical::{ColumnId, JoinKind, Relation, Scalars, Table};
 use cortado_protocol::content_hash;
 use cortado_types::wire::Cell;
-use cortado_types::{Numeric, Type};
+use cortado_types::{Item, Numeric, Type};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -112,9 +112,7 @@ fn hash(what: &str, operands: impl IntoIterator<Item = u64>) -> u64 {
 }
 
 fn number(value: Numeric) -> u64 {
-    let mut bytes = Vec::new();
-    value.encode(&mut bytes);
-    hash("number", [content_hash(&bytes)])
+    hash("number", [content_hash(Item::from(value).bytes())])
 }
 
 fn zero() -> u64 {

@@ -74,11 +74,6 @@ impl<'v> Merger<'v> {
         Ok(())
     }
 
-    /// Replaces all that it has inherited, but for the unknown aggregates.
-    pub(super) fn replace_inherited(&mut self, row: Option<Vec<u8>>, shelf: Shelf) {
-        (self.inherited.row, self.inherited.shelf) = (row, shelf);
-    }
-
     /// The state of one aggregate.
     pub(super) fn state_of(&self, aggregate: usize) -> Vec<u8> {
         let mut state = Vec::new();

@@ -1,7 +1,7 @@
 //! Finished rows of a view on their way to a query.
 
 use bytes::Bytes;
-use cortado_exec::chunk::{Builder, Chunk, EventChunk, Vector, VisitEvents};
+use cortado_exec::chunk::{Builder, Chunk, EventChunk, VisitEvents};
 use cortado_exec::error::FinalError;
 use cortado_exec::spill::Block;
 use cortado_exec::stored;
@@ -103,11 +103,7 @@ pub(super) fn block_of(
     columns: &[Field],
     owner: u64,
 ) -> Result<(Tally, Bytes), FinalError> {
-    let vectors = chunk
-        .vectors
-        .iter()
-        .zip(columns)
-        .map(|(vector, field)| Some((Vector::clone(vector), field.ty)));
+    let vectors = stored::typed(&chunk.vectors, columns);
     let too_wide = || FinalError::Rows("a row is too wide for the nodes".into());
     let (tally, block) = stored::pack(chunk.rows, vectors).ok_or_else(too_wide)?;
     Ok((tally, stored::owned_by(block, owner)))

@@ -8,9 +8,7 @@ use cortado_exec::dataflow::{Dataflow, Operator};
 use cortado_exec::fold::Grouping;
 use cortado_exec::lower::{lost_column, lower_fragment};
 use cortado_exec::operators::expressions::Expressions;
-use cortado_expr::CompileError;
-use cortado_expr::Op;
-use cortado_expr::{Aggregate, NodeId};
+use cortado_expr::{Aggregate, CompileError, NodeId};
 use cortado_logical::{ColumnId, Relation, Scalars, Side, StreamTable, Table};
 use cortado_sql::Catalog;
 use cortado_sql::optimizer::optimize_as_written;
@@ -137,11 +135,8 @@ impl ViewPlan {
 
 /// The places of the aggregates that some expressions read, over groups with so many keys.
 fn aggregates_of(all: &Expressions, roots: &[NodeId], keys: usize) -> BTreeSet<usize> {
-    let aggregate = |node: NodeId| match all.program.nodes[node].op {
-        Op::Column(at) => at.checked_sub(keys),
-        _ => None,
-    };
-    all.program.below(roots.iter().copied()).into_iter().filter_map(aggregate).collect()
+    let columns = all.program.columns_below(roots.iter().copied());
+    columns.filter_map(|at| at.checked_sub(keys)).collect()
 }
 
 /// See [`ViewPlan::histograms`]. Their order is stored, so it follows the aggregates, and not the numbers of nodes.

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
+use cortado_expr::{NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Logical, Relation, Scalars, StreamTable, Table, ViewTable};
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
 use cortado_types::instant;
+use cortado_types::wire::put_nullable;
 
-use super::key;
+use crate::keys::equated_to;
 
 /// Most bytes of the prefixes of one scan. Beyond them, a key does not narrow the scan.
 const PREFIX_BYTES: usize = 64 << 10;
@@ -186,25 +187,12 @@ impl Filtered<'_> {
 
     /// The literals of `column = literal`, or of `column IN (literals)`.
     fn equated(&self, condition: NodeId, column: ColumnId) -> Option<Prefixes> {
-        let is_column = |node: &NodeId| self.scalars.as_column(*node) == Some(column);
-        let literals = match self.scalars.op(condition) {
-            Op::Compare(Comparison::Equal, left, right) if is_column(left) => {
-                std::slice::from_ref(right)
-            }
-            Op::Compare(Comparison::Equal, left, right) if is_column(right) => {
-                std::slice::from_ref(left)
-            }
-            Op::Call(Function::In, operands) => {
-                operands.split_first().filter(|(value, _)| is_column(value))?.1
-            }
-            _ => return None,
-        };
         let encoded = |node: &NodeId| {
             let mut bytes = Vec::new();
-            key::put_value(&mut bytes, Some(self.scalars.program.literal(*node)?));
+            put_nullable(&mut bytes, Some(self.scalars.program.literal(*node)?));
             fuel::spend(8 + bytes.len() / 4);
             (!fuel::is_spent()).then_some(bytes)
         };
-        literals.iter().map(encoded).collect()
+        equated_to(self.scalars, condition, column)?.iter().map(encoded).collect()
     }
 }

@@ -3,12 +3,11 @@
 use cortado_exec::accumulate::Accumulator;
 use cortado_expr::{Aggregate, State};
 use cortado_types::numeric::sum::Sum;
-use cortado_types::wire::{Cell, Reader, put_uint};
+use cortado_types::wire::{Cell, Reader, put_nullable, put_uint};
 use cortado_types::{Numeric, Type, ValueReader, float};
 use serde::{Deserialize, Serialize};
 
 use super::histogram::Histogram;
-use super::key;
 
 /// The types that decide the bytes of an aggregate's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,8 +56,8 @@ fn cell_of(number: Numeric, ty: Type, buffer: &mut Vec<u8>) -> Option<Cell<'_>> 
 }
 
 /// Reads a value, and gives it another type.
-fn read_as<'c>(
-    reader: &mut Reader<'c>,
+fn read_as<'r: 'c, 'c>(
+    reader: &mut Reader<'r>,
     [from, to]: [Type; 2],
     buffer: &'c mut Vec<u8>,
 ) -> Option<Cell<'c>> {
@@ -95,20 +94,17 @@ pub(super) fn state(state: &[u8], from: &Aggregate, to: &Aggregate) -> Option<Ve
     if !is_possible(from, to) {
         return None;
     }
-    let mut out = Vec::new();
+    let (mut out, mut buffer, mut key_buffer) = (Vec::new(), Vec::new(), Vec::new());
     if to.selection.is_some() {
         let mut histogram = Histogram::default();
         for _ in 0..count {
-            let (mut buffer, mut entry) = (Vec::new(), Reader(reader.0));
-            let value = read_as(&mut entry, types, &mut buffer)?;
-            histogram.add(value, entry.uint().ok()?);
-            reader.0 = &reader.0[reader.0.len() - entry.0.len()..];
+            let value = read_as(&mut reader, types, &mut buffer)?;
+            histogram.add(value, reader.uint().ok()?);
         }
         histogram.encode(&mut out);
         return Some(out);
     }
     let mut new = one_group(to);
-    let (mut buffer, mut key_buffer) = (Vec::new(), Vec::new());
     match to.kind.rule().state {
         State::Nothing | State::List | State::Pairs => return Some(state.to_vec()),
         State::Moments => {
@@ -133,10 +129,8 @@ pub(super) fn state(state: &[u8], from: &Aggregate, to: &Aggregate) -> Option<Ve
         }
         State::Distinct => {
             for _ in 0..count {
-                let (mut buffer, mut entry) = (Vec::new(), Reader(reader.0));
-                let value = read_as(&mut entry, types, &mut buffer)?;
+                let value = read_as(&mut reader, types, &mut buffer)?;
                 new.add(0, value, || value);
-                reader.0 = &reader.0[reader.0.len() - entry.0.len()..];
             }
             new.encode(0, &mut out);
             return Some(out);
@@ -176,6 +170,6 @@ pub(super) fn value(encoded: &[u8], from: Type, to: Type) -> Option<Vec<u8>> {
     let whole = if let Type::Quotient(scale) = from { Type::Numeric(scale) } else { from };
     whole.write_cell(reader.cell(from.is_bytes()).ok()?, &mut text);
     let mut buffer = Vec::new();
-    key::put_value(&mut out, Some(ValueReader::of_results(to).read(&text)?.cell(&mut buffer)?));
+    put_nullable(&mut out, Some(ValueReader::of_results(to).read(&text)?.cell(&mut buffer)?));
     Some(out)
 }

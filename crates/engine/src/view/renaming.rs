@@ -8,11 +8,12 @@ use cortado_logical::Table;
 use cortado_protocol::wide_hash;
 use cortado_sql::Query;
 use cortado_types::Field;
+use cortado_types::wire::put_nullable;
 
+use super::View;
 use super::bound::BoundView;
 use super::definition::Frozen;
 use super::meaning::Meanings;
-use super::{View, key};
 
 /// The meanings of a view, with the names that a later view has for its joined tables and their columns.
 pub(super) fn meanings(old: &View, new: &View) -> Meanings {
@@ -63,7 +64,7 @@ fn digest(copy: &Frozen, fields: &[Field]) -> Option<u128> {
     let chunk = copy.rows.decode(&copy.kept).ok()?.pick(fields).ok()?;
     let of_row = |row| {
         let mut bytes = Vec::new();
-        chunk.vectors.iter().for_each(|vector| key::put_value(&mut bytes, vector.cell(row)));
+        chunk.vectors.iter().for_each(|vector| put_nullable(&mut bytes, vector.cell(row)));
         wide_hash(&bytes)
     };
     Some((0..chunk.rows).map(of_row).fold(0, u128::wrapping_add))

@@ -30,14 +30,6 @@ impl View {
     ///
     /// # Errors
     /// [`FinalError::Rows`] if an expression over the aggregates fails; others if the bytes are not of this view.
-    pub fn page(&self, groups: &[(&[u8], &[u8])]) -> Result<Bytes, FinalError> {
-        self.page_with(groups, Having::Applies, &|_| true)
-    }
-
-    /// The same, with a choice of rows and columns.
-    ///
-    /// # Errors
-    /// Like [`View::page`].
     pub fn page_with(
         &self,
         groups: &[(&[u8], &[u8])],
@@ -62,7 +54,7 @@ impl View {
     /// Visits the rows that a query sees of these keys and states. Without any, a view without keys still has its row.
     ///
     /// # Errors
-    /// Like [`View::page`], and those of `visit`.
+    /// Like [`View::page_with`], and those of `visit`.
     pub fn visit_rows(
         &self,
         mut columns: StateColumns<'_>,
@@ -156,12 +148,10 @@ impl View {
     /// # Errors
     /// If the bytes are no key of this view.
     pub fn hash_of_key(&self, key: &[u8]) -> Result<u128, DeltaError> {
-        let mut values =
-            Vec::from_iter(self.plan.keys.iter().zip(self.plan.key_values(key)?.vectors));
-        values.sort_by_key(|(column, _)| **column);
+        let values = self.plan.key_values(key)?;
         let texts = Vec::from_iter(values.iter().map(|(column, vector)| {
             let mut text = Vec::new();
-            vector.write(0, self.columns()[**column].ty, &mut text);
+            vector.write(0, self.columns()[*column].ty, &mut text);
             vector.cell(0).map(|_| text)
         }));
         Ok(Self::hash_of_key_texts(texts.iter().map(Option::as_deref)))

@@ -40,7 +40,7 @@ pub(super) fn check_text(query: &Query, language: Language) -> Result<(), SqlErr
 
 /// Checks that a query keeps all its rows.
 pub(super) fn check_limit(offset: u64, limit: Option<u64>) -> Result<(), CompileError> {
-    if offset > 0 || limit.is_some() { Err(ORDER.to_owned().into()) } else { Ok(()) }
+    if offset > 0 || limit.is_some() { Err(ORDER.into()) } else { Ok(()) }
 }
 
 /// The only stream among the tables, and its place.
@@ -50,7 +50,7 @@ pub(super) fn stream_of(tables: &[Table]) -> Result<(usize, StreamTable), Compil
         match table {
             Table::Stored(_) => {}
             Table::Stream(stream) if found.is_none() => found = Some((at, stream.clone())),
-            Table::Stream(_) => return Err(TWICE.to_owned().into()),
+            Table::Stream(_) => return Err(TWICE.into()),
             Table::View(view) => {
                 return Err(format!(
                     "a view can't read the view '{}', whose rows change; read its stream",
@@ -82,17 +82,21 @@ pub(super) fn check_names(columns: &[Field]) -> Result<(), CompileError> {
 }
 
 /// Why this operator can't be the last one before the selected expressions.
-pub(super) fn not_on_top(relation: &Relation) -> String {
+pub(super) fn not_on_top(relation: &Relation) -> &'static str {
     fn aggregates(relation: &Relation) -> bool {
         matches!(relation, Relation::Aggregate { .. })
             || relation.inputs().into_iter().take(1).any(aggregates)
     }
     match relation {
-        _ if !aggregates(relation) => "a view needs GROUP BY or an aggregate such as sum or count; query the stream for single events",
+        _ if !aggregates(relation) => {
+            "a view needs GROUP BY or an aggregate such as sum or count; query the stream for single events"
+        }
         Relation::Window { .. } => WINDOWS,
         Relation::Top { .. } => ORDER,
-        _ => "a view ends with its aggregates; write the joins, subqueries and unions over them in the query that reads the view",
-    }.to_owned()
+        _ => {
+            "a view ends with its aggregates; write the joins, subqueries and unions over them in the query that reads the view"
+        }
+    }
 }
 
 /// How often a relation scans the table with this place.
@@ -107,7 +111,7 @@ pub(super) fn check_rows(relation: &Relation, stream: usize) -> Result<(), Compi
     let has_events = |relation| scans(relation, stream) > 0;
     let mut open = vec![relation];
     if scans(relation, stream) != 1 {
-        return Err(TWICE.to_owned().into());
+        return Err(TWICE.into());
     }
     while let Some(relation) = open.pop() {
         open.extend(relation.inputs());
@@ -121,7 +125,7 @@ pub(super) fn check_rows(relation: &Relation, stream: usize) -> Result<(), Compi
             Relation::Top { .. } => ORDER,
             Relation::Aggregate { .. } => "a view groups its events once; make a view of the inner groups, and aggregate them in the query that reads it",
             _ => "a view can't add other rows to its events; write UNION in the query that reads the view",
-        }.to_owned().into());
+        }.into());
     }
     Ok(())
 }

@@ -169,11 +169,14 @@ impl ViewPlan {
         Ok(())
     }
 
-    /// The values of a key, as a chunk with one row.
-    pub(super) fn key_values(&self, key: &[u8]) -> Result<Chunk, DeltaError> {
+    /// The values of a key in the order of their columns: the place of each, and a vector with one row.
+    pub(super) fn key_values(&self, key: &[u8]) -> Result<Vec<(usize, Rc<Vector>)>, DeltaError> {
         let mut keys = Keys::new(self, 1);
         keys.set(self, key)?;
         keys.push(key::split(key)?.1);
-        keys.into_chunk(self)
+        let mut values =
+            Vec::from_iter(self.keys.iter().copied().zip(keys.into_chunk(self)?.vectors));
+        values.sort_by_key(|(column, _)| *column);
+        Ok(values)
     }
 }

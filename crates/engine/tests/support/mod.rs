@@ -243,7 +243,9 @@ fn with_receipt(
     let receipt = summaries.receipt(spec, ends, DURABILITY, &reports, &scanned).unwrap();
     let mut files: Vec<_> = reports.iter().map(|report| report.load().unwrap()).collect();
     receipt.check().unwrap();
-    receipt.check_results(&files).unwrap();
+    let hashes =
+        files.iter().map(|file| (&file.name, format!("{:016x}", content_hash(&file.bytes))));
+    assert!(hashes.eq(receipt.results.iter().map(|result| (&result.name, result.hash.clone()))));
     files.push(receipt.to_file());
     files
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_engine::sql::{self, Catalog, Query, StoredColumn, StoredTable, StreamTable, Work};
-use cortado_engine::view::{Draft, EventChunk, EventColumn, EventRows, Value, ValueReader, View};
+use cortado_engine::view::{
+    Draft, EventChunk, EventColumn, EventRows, Having, Value, ValueReader, View,
+};
 use cortado_engine::{FinalError, Plan, Recompute, Type};
 use cortado_protocol::job::TableFiles;
 
@@ -144,7 +146,7 @@ impl Bench {
         spec.tables.push(TableFiles::none());
         let mut job = Recompute::new(&plan, &spec)?;
         for page in [&[][..]].into_iter().chain(groups.chunks(7)).chain([&[][..]]) {
-            job.add_page("v", self.view.page(page)?)?;
+            job.add_page("v", self.view.page_with(page, Having::Applies, &|_| true)?)?;
         }
         Ok((text(&job.finish(DURABILITY)?[0]).to_owned(), groups.len()))
     }

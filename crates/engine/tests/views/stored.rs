@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::sql::{Catalog, Language, Query};
-use cortado_engine::view::{Draft, View};
+use cortado_engine::view::{Draft, Having, View};
 
 use super::bench::{Bench, catalog, chunk, define};
 
@@ -50,7 +50,8 @@ fn aggregates_of_one_value_share_its_histogram() {
 fn damaged_bytes_are_errors() {
     let Bench { view, states, .. } = folded(&DEFINITION);
     let (key, state) = states.first_key_value().unwrap();
-    assert!((1..state.len()).all(|len| view.page(&[(key, &state[..len])]).is_err()));
+    let page = |state| view.page_with(&[(key, state)], Having::Applies, &|_| true);
+    assert!((1..state.len()).all(|len| page(&state[..len]).is_err()));
     assert!((0..DEFINITION.len()).all(|len| View::open(&DEFINITION.slice(..len)).is_err()));
     let changed = |at: usize| {
         let mut bytes = DEFINITION.to_vec();

@@ -1,7 +1,7 @@
 //! Windows of views, also across changes of the clocks.
 
+use cortado_engine::TimeReader;
 use cortado_engine::view::View;
-use cortado_engine::{TimeReader, timestamp_text};
 
 use super::bench::{Bench, chunk, define};
 
@@ -48,12 +48,9 @@ fn a_sliding_window_has_its_start_but_not_its_end() {
 fn windows_at(view: &View, seconds: &[i64]) -> Vec<Vec<i64>> {
     let mut folder = view.folder().unwrap();
     let windows_at = |second: &i64| {
+        let time = jiff::Timestamp::from_second(*second).unwrap().strftime("%F %T").to_string();
         let mut windows = Vec::new();
-        folder
-            .add(&chunk(&[timestamp_text(*second)]), &mut |key, _, _| {
-                windows.push(View::window_of(key))
-            })
-            .unwrap();
+        folder.add(&chunk(&[time]), &mut |key, _, _| windows.push(View::window_of(key))).unwrap();
         windows
     };
     seconds.iter().map(windows_at).collect()

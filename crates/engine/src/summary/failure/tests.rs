@@ -31,7 +31,7 @@ fn read(table: &TableSchema, rows: &str, others: &[(u32, Problem)]) -> (usize, O
         Failure::first((table, &layout), (&header, rows.as_bytes()), &problems, |_, problem| {
             problem
         });
-    (decoded.batch.rows, failure.map(|failure| failure.sentence(table, "a.csv")))
+    (decoded.batch.rows, failure.map(|failure| failure.message(table, "a.csv", &[]).message))
 }
 
 #[test]
