@@ -258,14 +258,8 @@ impl Aggregate {
             Outcome::Spread(spread) => (Type::Float, input.nullable || spread.sample),
             Outcome::Paired(_) => (Type::Float, true),
         };
-        Self {
-            kind,
-            arg: Some(arg),
-            order,
-            input,
-            output: ColumnType { ty, nullable },
-            selection: None,
-        }
+        let output = ColumnType { ty, nullable };
+        Self { kind, arg: Some(arg), order, input, output, selection: None }
     }
 
     /// The values that it reads.

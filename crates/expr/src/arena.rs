@@ -1,11 +1,14 @@
 //! A string arena for the texts that functions make. They are kept behind those of the batch, within a limit.
 
-use cortado_types::batch::{Span, Texts};
+use cortado_types::batch::{Column, Span, Texts};
 use cortado_types::steps::{self, Interrupted};
 
 /// The functions make more texts of a batch than there is memory for, or they are [interrupted](steps).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
+
+/// The result of a kernel that makes texts.
+pub(crate) type Built = Result<Column, Full>;
 
 impl From<Interrupted> for Full {
     fn from(Interrupted: Interrupted) -> Self {

@@ -1,10 +1,11 @@
 //! What a kernel gets.
 
-use cortado_types::Type;
-use cortado_types::batch::{Column, Texts};
+use cortado_types::batch::{Column, Span, Texts, VALUE, Values};
+use cortado_types::{Type, steps};
 
+use crate::arena::{Built, Full};
 use crate::floats;
-use crate::kernels::Operand;
+use crate::kernels::{Operand, ROW_STEPS, worst};
 use crate::matcher::Matcher;
 
 /// The operands of a function, and their types.
@@ -26,6 +27,19 @@ impl<'a> Arguments<'a> {
 
     pub(super) fn one(&self) -> Operand<'a> {
         self.take::<1>()[0]
+    }
+
+    /// The spans that `f` gives for the rows whose operands all have a value.
+    pub(super) fn spans(&self, mut f: impl FnMut(usize) -> Result<Span, Full>) -> Built {
+        let states = worst(&self.operands);
+        let mut spans = vec![(0, 0); self.rows];
+        for (row, span) in spans.iter_mut().enumerate() {
+            if states.get(row).is_none_or(|state| *state == VALUE) {
+                steps::take(ROW_STEPS)?;
+                *span = f(row)?;
+            }
+        }
+        Ok(Column { values: Values::Texts(spans), states })
     }
 
     /// Applies a function to floats. Take it from `libm`: those of operating systems differ in the last bit.

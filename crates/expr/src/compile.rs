@@ -5,7 +5,7 @@ mod arrays;
 mod calls;
 mod casts;
 mod choices;
-mod conditions;
+pub(super) mod conditions;
 mod constants;
 pub(crate) mod context;
 mod interval_literals;
@@ -55,9 +55,7 @@ pub trait Names {
     ) -> Result<Option<NodeId>, CompileError>;
 
     /// The functions that it knows, which an error can suggest.
-    fn functions(&self) -> Vec<&'static str> {
-        Vec::new()
-    }
+    fn functions(&self) -> Vec<&'static str>;
 
     /// This expression can't be compiled. The innermost one comes first.
     fn failed(&mut self, expr: &Expr);
@@ -74,8 +72,7 @@ impl Compiler<'_> {
 
     /// Compiles a value.
     pub fn value(&mut self, text: &str) -> Compiled {
-        let expr = parse_sql(text)?;
-        self.value_of(&expr)
+        self.value_of(&parse_sql(text)?)
     }
 
     pub(crate) fn value_of(&mut self, expr: &Expr) -> Compiled {
@@ -100,17 +97,22 @@ impl Compiler<'_> {
 
     /// Adds a node whose nullability and fallibility follow from its operands. One over literals is computed now if
     /// it can be, and not for each row.
-    pub(super) fn node(&mut self, op: Op, ty: Type, operands: &[NodeId], fails: bool) -> NodeId {
+    pub(super) fn node(&mut self, op: Op, ty: Type, fails: bool) -> NodeId {
         if let Some(zoned) = self.in_session_zone(&op, ty) {
             return zoned;
         }
-        let nullable = operands.iter().any(|id| self.program.ty(*id).nullable);
-        let fallible = fails || operands.iter().any(|id| self.program.nodes[*id].fallible);
-        self.folded(Node { op, ty: ColumnType { ty, nullable }, fallible }, operands)
+        let nullable = op.operands().iter().any(|id| self.program.ty(*id).nullable);
+        let fallible = fails || self.program.passes_errors(&op);
+        self.folded(Node { op, ty: ColumnType { ty, nullable }, fallible })
     }
 
-    fn folded(&mut self, node: Node, operands: &[NodeId]) -> NodeId {
-        let ty = node.ty.ty;
+    /// The same for a condition without errors of its own.
+    pub(super) fn logic(&mut self, op: Op) -> NodeId {
+        self.node(op, Type::Bool, false)
+    }
+
+    fn folded(&mut self, node: Node) -> NodeId {
+        let (ty, operands) = (node.ty.ty, node.op.operands());
         let is_known = |id: &NodeId| match self.program.nodes[*id].op {
             Op::Number(_) => self.is_query() || !ty.is_bytes(),
             Op::Text(..) | Op::Null => self.is_query(),
@@ -133,7 +135,7 @@ impl Compiler<'_> {
         operands: &[NodeId],
         fails: bool,
     ) -> NodeId {
-        self.node(Op::Call(function, operands.into()), ty, operands, fails)
+        self.node(Op::Call(function, operands.into()), ty, fails)
     }
 
     pub fn expression(&mut self, expr: &Expr) -> Compiled {
@@ -153,12 +155,7 @@ impl Compiler<'_> {
             Expr::Nested(inner) => self.expression(inner),
             Expr::Value(value) => self.literal(&value.value),
             Expr::UnaryOp { op, expr: inner } => self.unary(*op, inner),
-            Expr::BinaryOp { op: BinaryOperator::StringConcat, .. }
-                if self.program.is_corrected() =>
-            {
-                self.concatenation(expr)
-            }
-            Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => self.joined(expr),
+            Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => self.concatenation(expr),
             Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
             Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("make_interval") => {
                 self.make_interval(call)
@@ -169,18 +166,11 @@ impl Compiler<'_> {
     }
 
     fn column(&mut self, name: &str) -> Compiled {
-        match self.columns.iter().position(|(column, _)| column == name) {
-            Some(index) => Ok(self.program.column(index, self.columns[index].1)),
-            None => {
-                let names: Vec<_> = self.columns.iter().map(|(name, _)| name.as_str()).collect();
-                Err(format!(
-                    "unknown column '{name}'; the columns of '{}' are: {}",
-                    self.table,
-                    names.join(", ")
-                )
-                .into())
-            }
+        if let Some(index) = self.columns.iter().position(|(column, _)| column == name) {
+            return Ok(self.program.column(index, self.columns[index].1));
         }
+        let names = Vec::from_iter(self.columns.iter().map(|(name, _)| name.as_str())).join(", ");
+        Err(format!("unknown column '{name}'; the columns of '{}' are: {names}", self.table).into())
     }
 
     fn literal(&mut self, value: &Value) -> Compiled {
@@ -191,7 +181,7 @@ impl Compiler<'_> {
             Value::Number(text, _) => self.number(text),
             Value::SingleQuotedString(text) => Ok(self.text_literal(text)),
             Value::Boolean(value) => {
-                Ok(self.node(Op::Number(i128::from(*value)), Type::Bool, &[], false))
+                Ok(self.program.apply(Op::Number((*value).into()), Type::Bool))
             }
             Value::EscapedStringLiteral(text) | Value::UnicodeStringLiteral(text) => {
                 self.newer("E'…'");
@@ -228,16 +218,11 @@ impl Compiler<'_> {
                 if let Op::Number(value) = self.program.nodes[node].op
                     && let Some(negative) = value.checked_neg()
                 {
-                    return Ok(self.node(Op::Number(negative), ty, &[], false));
+                    return Ok(self.program.apply(Op::Number(negative), ty));
                 }
-                let zero = self.node(
-                    Op::Number(0),
-                    if ty.is_numeric() { Type::Int } else { ty },
-                    &[],
-                    false,
-                );
-                let op = Op::Arithmetic(Arithmetic::Subtract, zero, node);
-                Ok(self.node(op, ty, &[node], true))
+                let zero =
+                    self.program.apply(Op::Number(0), if ty.is_numeric() { Type::Int } else { ty });
+                Ok(self.node(Op::Arithmetic(Arithmetic::Subtract, zero, node), ty, true))
             }
             _ => Err(format!("'{op}' can't be applied to {:#}", self.ty(node)).into()),
         }

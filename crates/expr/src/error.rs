@@ -1,7 +1,7 @@
 //! Why a text can't be compiled.
 
-use cortado_types::SqlState;
 use cortado_types::time_format::FormatError;
+use cortado_types::{SqlState, Type};
 
 use crate::fuel::Stopped;
 
@@ -23,6 +23,11 @@ impl CompileError {
     pub fn unsupported(message: impl Into<String>) -> Self {
         Self::coded(SqlState::UNSUPPORTED, message)
     }
+}
+
+/// The error for an argument that has a wrong type.
+pub(crate) fn inapplicable<T>(name: &str, found: Type, expected: &str) -> Result<T, CompileError> {
+    Err(format!("'{name}' can't be applied to {found:#}; expected {expected}").into())
 }
 
 impl From<String> for CompileError {

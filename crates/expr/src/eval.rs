@@ -3,7 +3,7 @@
 use cortado_types::batch::{Batch, Column, NULL, Span, Texts, Values};
 use cortado_types::{Type, instant, steps};
 
-use crate::arena::{Full, StringArena};
+use crate::arena::{Built, Full, StringArena};
 use crate::arguments::Arguments;
 use crate::floats;
 
@@ -83,8 +83,8 @@ impl<'a> Evaluation<'a> {
         &mut self,
         node: NodeId,
         room: &mut usize,
-        compute: impl for<'t> FnOnce(&Arguments<'t>, &mut StringArena<'t>) -> Result<Column, Full>,
-    ) -> Result<Column, Full> {
+        compute: impl for<'t> FnOnce(&Arguments<'t>, &mut StringArena<'t>) -> Built,
+    ) -> Built {
         let mut arena = StringArena::new(self.texts(), *room);
         let column = compute(&self.arguments(node), &mut arena)?;
         let bytes = arena.into_bytes();
@@ -95,16 +95,14 @@ impl<'a> Evaluation<'a> {
         Ok(column)
     }
 
-    fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Result<Column, Full> {
+    fn evaluate(&mut self, id: NodeId, room: &mut usize) -> Built {
         let (node, rows) = (&self.program.nodes[id], self.batch.rows);
         Ok(match node.op {
             Op::Call(function, _) => {
                 self.call(id, room, |arguments, arena| arguments.apply(function, arena))?
             }
             Op::Arithmetic(op, ..) if node.ty.ty.is_numeric() => {
-                self.call(id, room, |arguments, arena| {
-                    numerics::calculate(op, node.ty.ty, arguments, arena)
-                })?
+                self.call(id, room, |args, arena| numerics::calculate(op, args, arena))?
             }
             Op::Column(_) | Op::Number(_) | Op::Text(..) => self.operand(id).to_column(rows),
             Op::Null if node.ty.ty.is_bytes() => {

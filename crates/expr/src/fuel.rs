@@ -59,22 +59,29 @@ pub fn lend_stack() {
 /// # Errors
 /// If the budget is spent, the system refuses a thread, or `act` panics.
 pub fn run<T: Send>(budget: Budget, act: impl FnOnce() -> T + Send) -> Result<T, Stopped> {
-    let metered = move || {
+    let mut outcome = Err(Stopped::Panicked);
+    on_large_stack(Box::new(|| {
         LEFT.set(budget.0);
-        let outcome = act();
-        check().map(|()| outcome)
-    };
+        let made = act();
+        // A discarded tree is dropped on this stack, too.
+        outcome = check().map(|()| made);
+    }))?;
+    outcome
+}
+
+/// It is not generic, because the code that starts a thread is large.
+fn on_large_stack(metered: Box<dyn FnOnce() + Send + '_>) -> Result<(), Stopped> {
     let panicked = |_| Stopped::Panicked;
     if HAS_STACK.replace(false) {
         let outcome = catch_unwind(AssertUnwindSafe(metered));
         LEFT.set(u64::MAX);
         HAS_STACK.set(true);
-        return outcome.map_err(panicked)?;
+        return outcome.map_err(panicked);
     }
     thread::scope(|scope| {
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, metered);
         let thread = thread.map_err(|error| Stopped::NoThread(error.kind()))?;
-        thread.join().map_err(panicked)?
+        thread.join().map_err(panicked)
     })
 }
 

@@ -23,13 +23,11 @@ use std::borrow::Cow;
 use cortado_types::batch::{Column, ERROR, Span, VALUE, Values};
 use cortado_types::{Type, steps};
 
-use crate::arena::Full;
-
 /// The numbers of 38 digits end here.
 const LIMIT: u128 = 10u128.pow(cortado_types::decimal::MAX_DIGITS as u32);
 
 /// The steps of a row beside those for its texts. Shorter texts count as nothing.
-const ROW_STEPS: usize = 64;
+pub(super) const ROW_STEPS: usize = 64;
 
 /// A column, or one value for every row.
 #[derive(Clone, Copy)]
@@ -147,7 +145,7 @@ pub(super) fn combine(l: Operand<'_>, r: Operand<'_>) -> Vec<u8> {
 }
 
 /// The worst state of all operands, for each row.
-fn worst(operands: &[Operand<'_>]) -> Vec<u8> {
+pub(super) fn worst(operands: &[Operand<'_>]) -> Vec<u8> {
     let mut states = Vec::new();
     for operand in operands {
         if states.is_empty() {
@@ -196,23 +194,6 @@ fn truths(states: Vec<u8>, rows: usize, f: impl Fn(usize) -> bool) -> Column {
         states.iter().enumerate().map(|(row, state)| i64::from(*state == VALUE && f(row))).collect()
     };
     numbers(values, states)
-}
-
-/// The spans that `f` gives for the rows whose operands all have a value.
-fn spans(
-    operands: &[Operand<'_>],
-    rows: usize,
-    mut f: impl FnMut(usize) -> Result<Span, Full>,
-) -> Result<Column, Full> {
-    let states = worst(operands);
-    let mut spans = vec![(0, 0); rows];
-    for (row, span) in spans.iter_mut().enumerate() {
-        if states.get(row).is_none_or(|state| *state == VALUE) {
-            steps::take(ROW_STEPS)?;
-            *span = f(row)?;
-        }
-    }
-    Ok(Column { values: Values::Texts(spans), states })
 }
 
 /// Turns the values of the rows for which `fails` holds into errors.

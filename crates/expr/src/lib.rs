@@ -40,6 +40,7 @@ mod unit;
 
 pub use aggregate::*;
 pub use call::{argument_list, has_only_arguments};
+pub use compile::conditions::comparison_of;
 pub use compile::context::PERFORMED;
 pub use compile::rows::row_fields;
 pub use compile::sets::is_set_function;
@@ -53,8 +54,7 @@ pub use fault::{fault_text, with_all_causes};
 pub use function::{Function, Unit};
 pub use generic::Parameters;
 pub use kernels::texts::quotes::name as identifier;
-pub use parse::is_operator;
-pub use parse::parse_sql;
+pub use parse::{is_operator, parse_sql};
 pub use program::{Arithmetic, Comparison, DatePart, NodeId, Op, Program};
 pub use registry::function_names;
 pub use remarks::{Correction, Remarks};

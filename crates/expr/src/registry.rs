@@ -16,7 +16,7 @@ use crate::function::Side::{Both, End, Start};
 use crate::function::{Function, Rounding, Scalar};
 use crate::kernels::{dates, numbers, searches, texts};
 use crate::program::{Arithmetic, Op};
-use crate::signature::Param;
+use crate::signature::{Param, Signature};
 
 /// The functions of all languages. Each entry begins with the names of its function. A view stores the first one.
 static ENTRIES: &[Entry] = &[
@@ -54,37 +54,25 @@ static ENTRIES: &[Entry] = &[
     bound("btrim", |c, name, args| c.trim_call(name, Both, args)),
     bound("concat", |c, _, args| c.concat(args)),
     bound("concat_ws", |c, _, args| c.separated(args)),
-    kernel("upper", &[Text], Text, |a, out| texts::change_case(true, a.one(), a.rows, out)),
-    kernel("lower", &[Text], Text, |a, out| texts::change_case(false, a.one(), a.rows, out)),
-    kernel("length char_length character_length", &[Text], Int, |a, _| {
-        Ok(texts::length(a.one(), a.rows, a.texts))
-    }),
-    kernel("replace", &[Text, Text, Text], Text, |a, out| texts::replace(a.take(), a.rows, out)),
-    kernel("repeat", &[Text, Int], Text, |a, out| texts::repeat(a.take(), a.rows, out)),
-    kernel("reverse", &[Text], Text, |a, out| texts::reverse(a.one(), a.rows, out)),
-    kernel("left", &[Text, Int], Text, |a, _| texts::end_of_text(Start, a.take(), a.rows, a.texts)),
-    kernel("right", &[Text, Int], Text, |a, _| texts::end_of_text(End, a.take(), a.rows, a.texts)),
-    kernel("lpad", &[Text, Int, Text], Text, |a, out| texts::pad(Start, a.take(), a.rows, out))
+    kernel("upper", &[Text], Text, |a, out| texts::change_case(true, a, out)),
+    kernel("lower", &[Text], Text, |a, out| texts::change_case(false, a, out)),
+    kernel("length char_length character_length", &[Text], Int, |a, _| Ok(texts::length(a))),
+    kernel("replace", &[Text, Text, Text], Text, texts::replace),
+    kernel("repeat", &[Text, Int], Text, texts::repeat),
+    kernel("reverse", &[Text], Text, texts::reverse),
+    kernel("left", &[Text, Int], Text, |a, _| texts::end_of_text(Start, a)),
+    kernel("right", &[Text, Int], Text, |a, _| texts::end_of_text(End, a)),
+    kernel("lpad", &[Text, Int, Text], Text, |a, out| texts::pad(Start, a, out))
         .last_defaults_to(" "),
-    kernel("rpad", &[Text, Int, Text], Text, |a, out| texts::pad(End, a.take(), a.rows, out))
+    kernel("rpad", &[Text, Int, Text], Text, |a, out| texts::pad(End, a, out))
         .last_defaults_to(" "),
     // Searches.
-    kernel("strpos instr", &[Text, Text], Int, |a, _| {
-        Ok(searches::position(a.take(), a.rows, a.texts))
-    }),
-    kernel("starts_with", &[Text, Text], Bool, |a, _| {
-        Ok(searches::has(Start, a.take(), a.rows, a.texts))
-    }),
-    kernel("ends_with", &[Text, Text], Bool, |a, _| {
-        Ok(searches::has(End, a.take(), a.rows, a.texts))
-    }),
-    kernel("contains", &[Text, Text], Bool, |a, _| {
-        Ok(searches::has(Both, a.take(), a.rows, a.texts))
-    }),
-    kernel("split_part", &[Text, Text, Int], Text, |a, _| {
-        searches::split_part(a.take(), a.rows, a.texts)
-    })
-    .fallible_unless(|last| matches!(last, Op::Number(part) if *part != 0)),
+    kernel("strpos instr", &[Text, Text], Int, |a, _| Ok(searches::position(a))),
+    kernel("starts_with", &[Text, Text], Bool, |a, _| Ok(searches::has(Start, a))),
+    kernel("ends_with", &[Text, Text], Bool, |a, _| Ok(searches::has(End, a))),
+    kernel("contains", &[Text, Text], Bool, |a, _| Ok(searches::has(Both, a))),
+    kernel("split_part", &[Text, Text, Int], Text, |a, _| searches::split_part(a))
+        .fallible_unless(|last| matches!(last, Op::Number(part) if *part != 0)),
     bound("regexp_matches regexp_like", |c, name, args| c.regex_matches(name, args, false)),
     bound("regexp_full_match", |c, name, args| c.regex_matches(name, args, true)),
     bound("regexp_extract", |c, name, args| c.regex_extract(name, args)),
@@ -131,18 +119,28 @@ static ENTRIES: &[Entry] = &[
 const PARTS: &str = "year isoyear half quarter month week day dayofweek isodow dayofyear hour minute second \
                      millisecond microsecond epoch";
 
-fn entries() -> impl Iterator<Item = &'static Entry> {
+/// The functions that users call by their names.
+fn public() -> impl Iterator<Item = &'static Entry> {
     ENTRIES.iter().chain(everyday::ENTRIES).chain(compound::entries())
+}
+
+/// These, and then the internal ones. Users write an operator or another function in their place.
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    public().chain(everyday::INTERNAL).chain(compound::internal())
 }
 
 /// The names of all functions of one row, also of those that give sets.
 pub fn function_names() -> impl Iterator<Item = &'static str> {
-    entries().filter(|entry| !entry.is_internal).flat_map(Entry::names).chain(sets::names())
+    public().flat_map(Entry::names).chain(sets::names())
 }
 
 impl Scalar {
     pub(crate) fn named(name: &str) -> Option<Self> {
         entries().position(|entry| entry.names().any(|known| known == name)).map(Self)
+    }
+
+    pub(crate) fn is_public(self) -> bool {
+        self.0 < public().count()
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -158,12 +156,13 @@ impl Scalar {
         self.0 >= ENTRIES.len()
     }
 
-    /// The type of its result, which its signature must name.
+    /// The type of its result, which must not vary.
     pub(crate) fn gives(self) -> Type {
-        let Param::Of(ty) = self.entry().signature().gives else {
-            unreachable!("the type of '{}' varies", self.name())
-        };
-        ty
+        match self.entry().form {
+            Form::Kernel { gives, .. }
+            | Form::Rowwise(Signature { gives: Param::Of(gives), .. }) => gives,
+            _ => unreachable!("the type of '{}' varies", self.name()),
+        }
     }
 }
 

@@ -63,12 +63,17 @@ impl Program {
     /// Adds an operation that has no errors of its own.
     pub fn apply(&mut self, op: Op, ty: Type) -> NodeId {
         let nullable = !matches!(op, Op::Number(_) | Op::Text(..) | Op::IsNull(_));
+        self.apply_as(op, ty, nullable)
+    }
+
+    /// The same, if the caller knows whether it can be null.
+    pub(crate) fn apply_as(&mut self, op: Op, ty: Type, nullable: bool) -> NodeId {
         let fallible = self.passes_errors(&op);
         self.add(op, ColumnType { ty, nullable }, fallible)
     }
 
     /// Whether an operand can make the operation fail.
-    fn passes_errors(&self, op: &Op) -> bool {
+    pub(crate) fn passes_errors(&self, op: &Op) -> bool {
         !matches!(op, Op::Call(Function::MayHold, _))
             && op.operands().iter().any(|node| self.nodes[*node].fallible)
     }
@@ -223,14 +228,7 @@ impl Aggregate {
     /// `count(*)`.
     pub fn count() -> Self {
         let int = ColumnType { ty: Type::Int, nullable: false };
-        Self {
-            kind: AggregateKind::Count,
-            arg: None,
-            order: None,
-            input: int,
-            output: int,
-            selection: None,
-        }
+        Self { arg: None, ..Self::new(AggregateKind::Count, 0, None, int) }
     }
 
     /// The same aggregate of other nodes, which can be null.

@@ -1,6 +1,7 @@
 //! Expressions as text, for `EXPLAIN` and for errors.
 
 use cortado_types::Type;
+use cortado_types::wire::Cell;
 
 use crate::function::{Function, RegexUse};
 use crate::program::{Arithmetic, Comparison, NodeId, Op, Program};
@@ -38,23 +39,20 @@ impl Program {
             Op::Column(column) => return out.extend_from_slice(name(*column).as_bytes()),
             Op::Null => return out.extend_from_slice(b"null"),
             Op::Parameter(_) => return out.push(b'?'),
-            Op::Number(number) if ty.is_number() || ty == Type::Bool => {
-                return ty.write(*number, out);
+            Op::Number(number) => {
+                return quoted_if(!ty.is_number() && ty != Type::Bool, out, |out| {
+                    ty.write(*number, out)
+                });
             }
-            Op::Number(number) => return quoted(out, |out| ty.write(*number, out)),
-            Op::Text(..) if ty.is_numeric() => {
-                return self.literal(node).into_iter().for_each(|value| ty.write_cell(value, out));
+            Op::Text(start, end) => {
+                let value = Cell::Text(&self.literals[*start as usize..*end as usize]);
+                return quoted_if(!ty.is_numeric(), out, |out| ty.write_cell(value, out));
             }
             Op::Call(Function::Relabel, inner) => {
                 return self.show((inner[0], is_operand), name, out);
             }
             Op::Call(Function::Scalar(scalar) | Function::Regex(RegexUse::By(scalar)), _) => {
                 call(scalar.name())
-            }
-            Op::Text(..) => {
-                return quoted(out, |out| {
-                    self.literal(node).into_iter().for_each(|value| ty.write_cell(value, out))
-                });
             }
             Op::Rescale(inner, _) | Op::Align(inner, _) | Op::Float(inner) => {
                 return self.show((*inner, is_operand), name, out);
@@ -87,20 +85,14 @@ impl Program {
             Op::Call(Function::Cast { .. }, _) => {
                 ("cast(".to_owned(), String::new(), format!(" as {ty})"))
             }
-            Op::Call(function, _) => call(
-                format!("{function:?}")
-                    .split(|c: char| !c.is_alphanumeric())
-                    .next()
-                    .unwrap_or_default(),
-            ),
+            Op::Call(function, _) => {
+                let variant = format!("{function:?}");
+                call(variant.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default())
+            }
         };
         out.extend_from_slice(before.as_bytes());
-        for (at, operand) in op
-            .operands()
-            .into_iter()
-            .take(if between.is_empty() { 1 } else { usize::MAX })
-            .enumerate()
-        {
+        let shown = if between.is_empty() { 1 } else { usize::MAX };
+        for (at, operand) in op.operands().into_iter().take(shown).enumerate() {
             out.extend(between.bytes().filter(|_| at > 0));
             self.show((operand, before.len() <= 1), name, out);
         }
@@ -108,8 +100,9 @@ impl Program {
     }
 }
 
-fn quoted(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    out.push(b'\'');
+fn quoted_if(has_quotes: bool, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    let quote = has_quotes.then_some(b'\'');
+    out.extend(quote);
     write(out);
-    out.push(b'\'');
+    out.extend(quote);
 }

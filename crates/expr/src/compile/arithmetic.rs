@@ -14,7 +14,7 @@ const FIXED_SCALE: u8 = 24;
 impl Compiler<'_> {
     /// Gives two values one type: the same scale to numbers, and to a text literal or a bare null the type of the
     /// other side.
-    pub fn unify(
+    pub(super) fn unify(
         &mut self,
         l: NodeId,
         r: NodeId,
@@ -74,10 +74,10 @@ impl Compiler<'_> {
         let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
         if let Op::Number(value) = self.program.nodes[node].op {
             let value = value.checked_mul(factor).ok_or("literal is out of range")?;
-            return Ok(self.node(Op::Number(value), Type::Decimal(scale), &[], false));
+            return Ok(self.program.apply(Op::Number(value), Type::Decimal(scale)));
         }
         let fails = !(self.is_query() && ty.ty.always_fits(scale));
-        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), &[node], fails))
+        Ok(self.node(Op::Rescale(node, factor), Type::Decimal(scale), fails))
     }
 
     pub fn arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
@@ -86,12 +86,12 @@ impl Compiler<'_> {
         }
         let (l, r) = (self.adapt(l, Type::Int), self.adapt(r, Type::Int));
         if let Some(ty) = self.numeric_result(op, l, r) {
-            return Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true));
+            return Ok(self.node(Op::Arithmetic(op, l, r), ty, true));
         }
         let (Some(ls), Some(rs)) = (self.ty(l).scale(), self.ty(r).scale()) else {
             if self.ty(l).is_number() && self.ty(r).is_number() {
                 let (l, r) = (self.float(l)?, self.float(r)?);
-                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Float, &[l, r], true));
+                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Float, true));
             }
             return self.date_arithmetic(op, l, r);
         };
@@ -108,7 +108,7 @@ impl Compiler<'_> {
             Arithmetic::Multiply => (l, r, typed(ls + rs)),
             Arithmetic::Divide => (l, r, Type::Decimal(quotient_scale(ls, rs))),
         };
-        Ok(self.node(Op::Arithmetic(op, l, r), ty, &[l, r], true))
+        Ok(self.node(Op::Arithmetic(op, l, r), ty, true))
     }
 
     /// The type of a calculation with exact numbers, unless its point is fixed.

@@ -36,11 +36,8 @@ impl Compiler<'_> {
             names.push(next.clone());
             chain = rest;
         }
-        let root = if names.len() > 1 {
-            self.expression(&Expr::CompoundIdentifier(names))
-        } else {
-            self.expression(root)
-        }?;
+        let path = (names.len() > 1).then_some(Expr::CompoundIdentifier(names));
+        let root = self.expression(path.as_ref().unwrap_or(root))?;
         if chain.len() > 1 && self.ty(root).element().is_some() {
             return Err(
                 "arrays have one dimension; put the first subscript into parentheses".into()
@@ -160,7 +157,7 @@ impl Compiler<'_> {
             Expr::Nested(inner) => self.like_any(text, inner, [is_negated, ignores_case]),
             Expr::Array(patterns) => patterns.elem.iter().try_fold(self.constant(Some(Cell::Number(0)), Type::Bool), |any, pattern| {
                 let one = self.like(text, pattern, None, ignores_case).map(|node| self.negate_if(is_negated, node))?;
-                Ok(self.node(Op::Or(any, one), Type::Bool, &[any, one], false))
+                Ok(self.logic(Op::Or(any, one)))
             }),
             _ => Err("LIKE ANY is not supported with such a list; write its patterns as ARRAY['a%', 'b%']".into()),
         }

@@ -6,6 +6,7 @@ use sqlparser::ast::{Expr, Function as Call};
 use super::{Compiled, Compiler};
 use crate::aggregate::AggregateKind;
 use crate::call::{counted, exactly, plain_arguments};
+use crate::error::inapplicable;
 use crate::function::{Function, Scalar};
 use crate::program::NodeId;
 use crate::registry::{Form, function_names};
@@ -36,7 +37,7 @@ impl Compiler<'_> {
         if unit::part(name).is_none() && !OF_RULES_1.split(' ').any(|known| known == name) {
             self.newer(name);
         }
-        match Scalar::named(name).filter(|scalar| !scalar.entry().is_internal) {
+        match Scalar::named(name).filter(|scalar| scalar.is_public()) {
             Some(scalar) => self.scalar(scalar, name, &args),
             // Parts also have plurals and short names.
             None if unit::part(name).is_some() => self.extract(name, exactly::<1>(name, &args)?[0]),
@@ -73,9 +74,8 @@ impl Compiler<'_> {
         counted(name, args, takes.len() - usize::from(entry.default.is_some()), takes.len())?;
         let typed = args.iter().zip(takes).map(|(arg, ty)| self.typed_argument(name, arg, *ty));
         let mut nodes = typed.collect::<Result<Vec<_>, _>>()?;
-        nodes.extend(
-            entry.default.filter(|_| args.len() < takes.len()).map(|text| self.text_literal(text)),
-        );
+        let default = entry.default.filter(|_| args.len() < takes.len());
+        nodes.extend(default.map(|text| self.text_literal(text)));
         Ok(self.kernel(scalar.name(), &nodes))
     }
 
@@ -89,20 +89,17 @@ impl Compiler<'_> {
         };
         match self.ty(node) {
             ty if ty == wanted => Ok(node),
-            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected {wanted:#}").into()),
+            ty => inapplicable(name, ty, &format!("{wanted:#}")),
         }
     }
 
     /// Calls a kernel of the registry with operands of the types that it takes.
     pub fn kernel(&mut self, name: &str, operands: &[NodeId]) -> NodeId {
         let scalar = Scalar::named(name).expect("the registry has it");
-        let Form::Kernel { gives, .. } = scalar.entry().form else {
-            unreachable!("'{name}' is no kernel")
-        };
         let is_total = operands
             .last()
             .is_none_or(|last| (scalar.entry().is_total)(&self.program.nodes[*last].op));
-        self.call(Function::Scalar(scalar), gives, operands, !is_total)
+        self.call(Function::Scalar(scalar), scalar.gives(), operands, !is_total)
     }
 
     fn unknown(&self, name: &str) -> String {

@@ -2,7 +2,7 @@
 
 use cortado_types::decimal::MAX_DIGITS;
 use cortado_types::wire::Cell;
-use cortado_types::{Choice, ColumnType, Element, SqlState, Type, calendar};
+use cortado_types::{Choice, Element, SqlState, Type, calendar};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::choices::is_null;
@@ -44,11 +44,8 @@ impl Compiler<'_> {
             _ => self.expression(expr)?,
         };
         // A driver looks up the other array types with such a parameter.
-        let node = if plain_name(to) == "oid[]" {
-            self.infer(node, Type::Array(Element::Oid))
-        } else {
-            node
-        };
+        let has_oids = plain_name(to) == "oid[]";
+        let node = if has_oids { self.infer(node, Type::Array(Element::Oid)) } else { node };
         if ty == Type::NamedOid {
             return self.named_oid(&plain_name(to), node);
         }
@@ -88,11 +85,7 @@ impl Compiler<'_> {
         let is_checked = self.ty(node) == Type::Int && self.program.has(Choice::StrictCasts);
         let Some(bits) = Declared::bits_of(name).filter(|_| is_checked) else { return node };
         let op = Op::Call(Function::Narrow { bits, lenient }, [node].into());
-        if !lenient {
-            return self.node(op, Type::Int, &[node], true);
-        }
-        let fallible = self.program.nodes[node].fallible;
-        self.program.add(op, ColumnType { ty: Type::Int, nullable: true }, fallible)
+        if lenient { self.program.apply(op, Type::Int) } else { self.node(op, Type::Int, true) }
     }
 
     /// Whether a text is known to have neither a point nor an exponent.
@@ -186,13 +179,10 @@ impl Compiler<'_> {
     ) -> Compiled {
         if let Some(length) = declared.length() {
             let text = self.convert(node, Type::Text)?;
-            let length = self.program.apply(Op::Number(length.into()), Type::Int);
+            let length = self.integer(length);
             let cut = self.kernel("left", &[text, length]);
-            return if matches!(declared, Declared::Padded(_)) {
-                self.unpadded(cut)
-            } else {
-                Ok(cut)
-            };
+            let is_padded = matches!(declared, Declared::Padded(_));
+            return if is_padded { self.unpadded(cut) } else { Ok(cut) };
         }
         let to = match (self.ty(node).element().and_then(Type::shown_scale), to) {
             (Some(scale), Type::Array(Element::Numeric(_))) => Type::Array(Element::Numeric(scale)),
@@ -268,14 +258,14 @@ impl Compiler<'_> {
             _ => None,
         };
         if let Some(op) = direct {
-            return Ok(self.node(op, to, &[node], false));
+            return Ok(self.node(op, to, false));
         }
         if to == Type::Float && from.is_number() && !from.is_numeric() {
             return self.float(node);
         }
         if (from, to) == (Type::Int, Type::Bool) {
             self.newer("a cast of an int to bool");
-            let zero = self.program.apply(Op::Number(0), Type::Int);
+            let zero = self.integer(0);
             return self.compare(Comparison::NotEqual, node, zero);
         }
         let known = match (from, to) {
@@ -324,11 +314,8 @@ impl Compiler<'_> {
             (from, to) => from.is_number() && to.is_number(),
         };
         if !is_known {
-            return Err(format!(
-                "{from:#} can't be cast to {to:#}{}",
-                if to == Type::Json { "; use to_jsonb" } else { "" }
-            )
-            .into());
+            let advice = if to == Type::Json { "; use to_jsonb" } else { "" };
+            return Err(format!("{from:#} can't be cast to {to:#}{advice}").into());
         }
         Ok(self.converted(node, to, digits, lenient))
     }
@@ -361,11 +348,8 @@ impl Compiler<'_> {
         let fits = digits == MAX_DIGITS
             && to.scale().is_some_and(|scale| self.ty(node).always_fits(scale));
         let fits = fits || (to.is_numeric() && self.ty(node).is_number());
-        if !lenient {
-            return self.node(op, to, &[node], to != Type::Text && !(fits && self.is_query()));
-        }
-        let fallible = self.program.nodes[node].fallible;
-        self.program.add(op, ColumnType { ty: to, nullable: true }, fallible)
+        let fails = to != Type::Text && !(fits && self.is_query());
+        if lenient { self.program.apply(op, to) } else { self.node(op, to, fails) }
     }
 
     /// Compiles a value of any type as its text.

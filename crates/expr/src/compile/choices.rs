@@ -1,7 +1,7 @@
 //! Compiles functions that choose one of their values: `case`, `coalesce`, `nullif`, `greatest`,
 //! `least`.
 
-use cortado_types::{ColumnType, Type};
+use cortado_types::Type;
 use sqlparser::ast::{CaseWhen, Expr, Value};
 
 use super::{Compiled, Compiler};
@@ -40,17 +40,14 @@ impl Compiler<'_> {
 
     /// A null of this type.
     pub fn null(&mut self, ty: Type) -> NodeId {
-        self.program.add(Op::Null, ColumnType { ty: ty.plain(), nullable: true }, false)
+        self.program.apply(Op::Null, ty.plain())
     }
 
     /// `then` where the condition holds, otherwise `other`, which has the same type.
     pub(crate) fn choose(&mut self, condition: NodeId, then: NodeId, other: NodeId) -> NodeId {
         let ty = widest(self.ty(then), self.ty(other));
         let nullable = self.program.ty(then).nullable || self.program.ty(other).nullable;
-        let operands = [condition, then, other];
-        let fallible = operands.iter().any(|node| self.program.nodes[*node].fallible);
-        let op = Op::Call(Function::If, operands.into());
-        self.program.add(op, ColumnType { ty, nullable }, fallible)
+        self.program.apply_as(Op::Call(Function::If, [condition, then, other].into()), ty, nullable)
     }
 
     /// Compiles values of which one is chosen, so that all get one type. A missing one is null.
@@ -90,13 +87,16 @@ impl Compiler<'_> {
                 continue;
             }
             let (l, r) = self.unify(result, next, "coalesced")?;
-            let nullable = self.program.ty(l).nullable && self.program.ty(r).nullable;
-            let fallible = self.program.nodes[l].fallible || self.program.nodes[r].fallible;
-            let ty = ColumnType { ty: widest(self.ty(l), self.ty(r)), nullable };
-            result = self.program.add(Op::Coalesce(l, r), ty, fallible);
+            result = self.one_of(Op::Coalesce(l, r), l, r);
         }
         all.into_iter().for_each(|node| _ = self.infer(node, self.ty(result)));
         Ok(result)
+    }
+
+    /// An operation that gives one of two values, and null only if both are null.
+    fn one_of(&mut self, op: Op, l: NodeId, r: NodeId) -> NodeId {
+        let nullable = self.program.ty(l).nullable && self.program.ty(r).nullable;
+        self.program.apply_as(op, widest(self.ty(l), self.ty(r)), nullable)
     }
 
     /// Compiles `if(condition, then, other)`.
@@ -112,11 +112,8 @@ impl Compiler<'_> {
         let value =
             if self.is_bare_null(value) { self.adapt(value, self.ty(other)) } else { value };
         let equal = self.compare(Comparison::Equal, value, other)?;
-        let value = if matches!(self.ty(other), Type::Int | Type::Text) {
-            value
-        } else {
-            self.divisible(value)
-        };
+        let stays = matches!(self.ty(other), Type::Int | Type::Text);
+        let value = if stays { value } else { self.divisible(value) };
         let null = self.null(self.ty(value));
         Ok(self.choose(equal, null, value))
     }
@@ -127,10 +124,7 @@ impl Compiler<'_> {
         let mut nodes = self.alternatives(&values)?.into_iter();
         let mut result = nodes.next().ok_or("expected at least 1 argument")?;
         for node in nodes {
-            let nullable = self.program.ty(result).nullable && self.program.ty(node).nullable;
-            let fallible = [result, node].iter().any(|node| self.program.nodes[*node].fallible);
-            let ty = ColumnType { ty: widest(self.ty(result), self.ty(node)), nullable };
-            result = self.program.add(Op::Call(function, [result, node].into()), ty, fallible);
+            result = self.one_of(Op::Call(function, [result, node].into()), result, node);
         }
         Ok(result)
     }

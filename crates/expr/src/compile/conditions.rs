@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_types::{ColumnType, Type, instant, number};
+use cortado_types::{Type, instant, number};
 use sqlparser::ast::{BinaryOperator, Expr};
 
 use super::{Compiled, Compiler};
@@ -13,7 +13,8 @@ use crate::program::{Comparison, NodeId, Op};
 /// From so many literals on, a set is faster than comparisons.
 const SET: usize = 3;
 
-pub(super) fn comparison_of(sign: &BinaryOperator) -> Option<Comparison> {
+/// The comparison that a sign stands for.
+pub fn comparison_of(sign: &BinaryOperator) -> Option<Comparison> {
     Some(match sign {
         BinaryOperator::Lt => Comparison::Less,
         BinaryOperator::LtEq => Comparison::LessEqual,
@@ -37,12 +38,12 @@ impl Compiler<'_> {
     }
 
     pub(super) fn negate_if(&mut self, negated: bool, node: NodeId) -> NodeId {
-        if negated { self.node(Op::Not(node), Type::Bool, &[node], false) } else { node }
+        if negated { self.logic(Op::Not(node)) } else { node }
     }
 
     pub fn compare(&mut self, op: Comparison, left: NodeId, right: NodeId) -> Compiled {
         let (left, right) = self.comparable(left, right)?;
-        Ok(self.node(Op::Compare(op, left, right), Type::Bool, &[left, right], false))
+        Ok(self.logic(Op::Compare(op, left, right)))
     }
 
     /// Two values of one representation, which are in the same order as these.
@@ -110,7 +111,7 @@ impl Compiler<'_> {
             return Ok(node);
         }
         let factor = number::power_of_ten(by).ok_or("scale is out of range")?;
-        Ok(self.node(Op::Align(node, factor), Type::Decimal(scale), &[node], false))
+        Ok(self.node(Op::Align(node, factor), Type::Decimal(scale), false))
     }
 
     pub(super) fn between(&mut self, [value, low, high]: [&Expr; 3]) -> Compiled {
@@ -118,7 +119,7 @@ impl Compiler<'_> {
         let (low, high) = (self.expression(low)?, self.expression(high)?);
         let above = self.compare(Comparison::GreaterEqual, value, low)?;
         let below = self.compare(Comparison::LessEqual, value, high)?;
-        Ok(self.node(Op::And(above, below), Type::Bool, &[above, below], false))
+        Ok(self.logic(Op::And(above, below)))
     }
 
     /// Compiles `x in (a, b, …)`.
@@ -167,7 +168,7 @@ impl Compiler<'_> {
     ) -> Option<NodeId> {
         let width = if self.is_query() { 2 } else { usize::MAX };
         while tests.len() > 1 {
-            let mut join = |l, r| self.node(op(l, r), Type::Bool, &[l, r], false);
+            let mut join = |l, r| self.logic(op(l, r));
             let any = |tests: &[NodeId]| tests.iter().copied().reduce(&mut join);
             tests = tests.chunks(width).filter_map(any).collect();
         }
@@ -198,7 +199,6 @@ impl Compiler<'_> {
     }
 
     fn never_null(&mut self, op: Op) -> NodeId {
-        let fallible = op.operands().iter().any(|node| self.program.nodes[*node].fallible);
-        self.program.add(op, ColumnType { ty: Type::Bool, nullable: false }, fallible)
+        self.program.apply_as(op, Type::Bool, false)
     }
 }

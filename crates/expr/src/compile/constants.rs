@@ -77,15 +77,13 @@ impl Compiler<'_> {
             let is_time = !matches!(wanted, Type::Bool | Type::Uuid);
             let code = if is_time { SqlState::INVALID_TIME } else { SqlState::INVALID_TEXT };
             let text = String::from_utf8_lossy(&text);
-            CompileError::coded(
-                code,
-                format!("'{text}' is not a {wanted:#}; expected for example '{example}'"),
-            )
+            let message = format!("'{text}' is not a {wanted:#}; expected for example '{example}'");
+            CompileError::coded(code, message)
         })?;
         if wanted == Type::Timestamp && self.program.remarks.settings.zone.is_some() {
             return self.convert(node, wanted).map(Some);
         }
-        Ok(Some(self.node(Op::Number(value), wanted, &[], false)))
+        Ok(Some(self.program.apply(Op::Number(value), wanted)))
     }
 
     /// A literal for a day or a time in the spelling that casts read. Any other node stays as it is.
@@ -123,13 +121,8 @@ impl Compiler<'_> {
                 }
                 _ => (SqlState::INVALID_TEXT, "a name"),
             };
-            CompileError::coded(
-                code,
-                format!(
-                    "'{:.80}' is no {wanted:#}; expected {expected}",
-                    String::from_utf8_lossy(text)
-                ),
-            )
+            let text = String::from_utf8_lossy(text);
+            CompileError::coded(code, format!("'{text:.80}' is no {wanted:#}; expected {expected}"))
         })?;
         Ok(self.constant(Some(value.cell()), wanted))
     }
@@ -146,7 +139,12 @@ impl Compiler<'_> {
         if self.program.remarks.parameters.contains_key(&node) {
             return Ok(Some((Constant::Null, wanted)));
         }
-        Ok(self.program.constant(&self.program.nodes[node]).map(|value| (value, self.ty(node))))
+        Ok(self.known_value(node).map(|value| (value, self.ty(node))))
+    }
+
+    /// The value of a node, if it is the same for all rows.
+    pub(super) fn known_value(&self, node: NodeId) -> Option<Constant> {
+        self.program.constant(&self.program.nodes[node])
     }
 
     /// A text that is the same for all rows, or `None` for a null. `what` is its role.

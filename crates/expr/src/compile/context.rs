@@ -14,12 +14,11 @@ pub const PERFORMED: &str = "\0";
 
 impl Compiler<'_> {
     pub(super) fn context(&mut self, name: &str) -> Result<Context, CompileError> {
-        self.program.remarks.context.clone().filter(|_| self.program.is_corrected()).ok_or_else(
-            || {
-                self.program.remarks.needs_context = self.program.is_corrected();
-                Self::volatile(name)
-            },
-        )
+        let is_corrected = self.program.is_corrected();
+        self.program.remarks.context.clone().filter(|_| is_corrected).ok_or_else(|| {
+            self.program.remarks.needs_context = is_corrected;
+            Self::volatile(name)
+        })
     }
 
     /// The error for a function whose result would differ between nodes and between attempts.
@@ -124,10 +123,8 @@ impl Compiler<'_> {
     /// Compiles a `set_config` that can change no setting, so the value must be the current one.
     fn unchanged_setting(&mut self, name: &str, [wanted, value, _]: [&Expr; 3]) -> Compiled {
         let current = self.setting(name, [wanted])?;
-        if self
-            .known_text(value, "value")?
-            .is_some_and(|value| self.text_literal(&value) != current)
-        {
+        let value = self.known_text(value, "value")?;
+        if value.is_some_and(|value| self.text_literal(&value) != current) {
             return Err(CompileError::unsupported(format!(
                 "'{name}' changes a setting only as an item of the outermost SELECT"
             )));
@@ -139,13 +136,10 @@ impl Compiler<'_> {
         let Some(wanted) = self.known_text(wanted, "setting")? else {
             return Ok(self.null(Type::Text));
         };
-        let value =
-            self.context(name)?.variables.remove(&wanted.to_lowercase()).ok_or_else(|| {
-                CompileError::coded(
-                    SqlState::UNDEFINED_OBJECT,
-                    format!("there is no setting '{wanted}'; SHOW ALL lists them"),
-                )
-            })?;
+        let Some(value) = self.context(name)?.variables.remove(&wanted.to_lowercase()) else {
+            let message = format!("there is no setting '{wanted}'; SHOW ALL lists them");
+            return Err(CompileError::coded(SqlState::UNDEFINED_OBJECT, message));
+        };
         Ok(self.text_literal(&value))
     }
 }

@@ -7,8 +7,7 @@ use sqlparser::ast::{Expr, Function as Call, FunctionArg, FunctionArgExpr};
 
 use super::rows::row_fields;
 use super::{Compiled, Compiler};
-use crate::call::argument_list;
-use crate::call::optional;
+use crate::call::{argument_list, optional};
 use crate::error::CompileError;
 use crate::function::{ClockPart, Function, Unit};
 use crate::program::Arithmetic::{self, Add, Divide, Multiply, Subtract};
@@ -91,9 +90,8 @@ impl Compiler<'_> {
         let node = self.convert(node, Interval)?;
         let scale = match part {
             Extracted::Epoch => {
-                return self
-                    .invoke_as(name, "interval_epoch", &[node])
-                    .and_then(|seconds| self.shown_epoch(seconds, Interval));
+                let seconds = self.invoke_as(name, "interval_epoch", &[node])?;
+                return self.shown_epoch(seconds, Interval);
             }
             Extracted::Clock(ClockPart::Second) => 6,
             Extracted::Clock(ClockPart::Millisecond) => 3,
@@ -163,18 +161,16 @@ impl Compiler<'_> {
                 )
                 .into());
             };
-            ends.extend([
-                start,
-                if self.ty(end) == Interval { self.arithmetic(Add, start, end)? } else { end },
-            ]);
+            let end =
+                if self.ty(end) == Interval { self.arithmetic(Add, start, end)? } else { end };
+            ends.extend([start, end]);
         }
         let ty = Some(self.common_type(&ends)?)
             .filter(|ty| matches!(ty, Date | LocalTimestamp | Time))
             .unwrap_or(Timestamp);
-        let ends = ends
-            .into_iter()
-            .map(|node| self.coerce("OVERLAPS", node, ty))
-            .collect::<Result<Vec<_>, _>>()?;
+        for node in &mut ends {
+            *node = self.coerce("OVERLAPS", *node, ty)?;
+        }
         self.invoke("overlaps", &ends)
     }
 }

@@ -40,7 +40,7 @@ impl Compiler<'_> {
                 (i128::from(number), Type::Float)
             }
         };
-        Ok(self.node(Op::Number(number), ty, &[], false))
+        Ok(self.program.apply(Op::Number(number), ty))
     }
 
     /// A number as the nearest float.
@@ -56,8 +56,8 @@ impl Compiler<'_> {
         if let Op::Number(number) = self.program.nodes[node].op
             && let Some(packed) = float::pack(float::nearest(number, scale))
         {
-            return Ok(self.node(Op::Number(i128::from(packed)), Type::Float, &[], false));
+            return Ok(self.program.apply(Op::Number(i128::from(packed)), Type::Float));
         }
-        Ok(self.node(Op::Float(node), Type::Float, &[node], false))
+        Ok(self.node(Op::Float(node), Type::Float, false))
     }
 }

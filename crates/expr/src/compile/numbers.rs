@@ -6,7 +6,7 @@ use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr};
 use super::{Compiled, Compiler};
 use crate::call::{optional, text_literal, whole_literal};
 use crate::constant::Constant;
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::function::{FloatFunction, Function, Rounding};
 use crate::program::{Arithmetic, NodeId, Op};
 
@@ -16,7 +16,7 @@ impl Compiler<'_> {
         let node = self.any_number(arg)?;
         match self.ty(node) {
             ty if ty.is_number() => Ok(node),
-            ty => Err(format!("'{name}' can't be applied to {ty:#}; expected a number").into()),
+            ty => inapplicable(name, ty, "a number"),
         }
     }
 
@@ -115,22 +115,22 @@ impl Compiler<'_> {
         let is_float = digits.is_none()
             && text_literal(value).is_some()
             && self.program.has(Choice::StrictCasts);
-        let digits = match digits
-            .filter(|digits| self.program.is_corrected() && whole_literal(digits).is_none())
-        {
+        let digits = match digits {
+            None => Some(0),
+            Some(digits) if !self.program.is_corrected() || whole_literal(digits).is_some() => {
+                self.known_whole(digits, name)?
+            }
             Some(digits) => {
                 let digits = self.whole(name, digits)?;
-                match self.program.constant(&self.program.nodes[digits]) {
+                match self.known_value(digits) {
                     Some(Constant::Number(digits)) => Some(digits as i64),
                     Some(_) => None,
                     None => {
-                        return self.numeric(name, value).and_then(|node| {
-                            self.invoke(&format!("{name}_by_row"), &[node, digits])
-                        });
+                        let node = self.numeric(name, value)?;
+                        return self.invoke(&format!("{name}_by_row"), &[node, digits]);
                     }
                 }
             }
-            None => digits.map_or(Ok(Some(0)), |digits| self.known_whole(digits, name))?,
         };
         let node = self.numeric(name, value)?;
         let node = if is_float { self.float(node)? } else { self.divisible(node) };
@@ -178,14 +178,10 @@ impl Compiler<'_> {
     }
 
     fn rounded_numeric(&mut self, rounding: Rounding, node: NodeId, digits: i16) -> Compiled {
-        let (function, scale) =
-            (Function::RoundNumeric(rounding, digits), digits.clamp(0, MAX_SCALE.into()) as u8);
-        let shown = self
-            .ty(node)
-            .shown_scale()
-            .filter(|shown| *shown > 0)
-            .map_or(scale, |shown| shown.min(scale));
-        let rounded = self.call(function, Type::Numeric(shown), &[node], true);
+        let scale = digits.clamp(0, MAX_SCALE.into()) as u8;
+        let shown = self.ty(node).shown_scale().filter(|shown| *shown > 0);
+        let ty = Type::Numeric(shown.map_or(scale, |shown| shown.min(scale)));
+        let rounded = self.call(Function::RoundNumeric(rounding, digits), ty, &[node], true);
         match self.ty(node) {
             Type::Quotient(own) if digits <= own.into() => {
                 self.convert(rounded, Type::Decimal(scale))
@@ -199,11 +195,8 @@ impl Compiler<'_> {
     pub fn rounded(&mut self, rounding: Rounding, node: NodeId, digits: i64) -> Compiled {
         let beyond = || format!("numbers can't be rounded to {digits} digits");
         if self.ty(node).is_numeric() {
-            return self.rounded_numeric(
-                rounding,
-                node,
-                i16::try_from(digits).map_err(|_| beyond())?,
-            );
+            let digits = i16::try_from(digits).map_err(|_| beyond())?;
+            return self.rounded_numeric(rounding, node, digits);
         }
         let Some(scale) = self.ty(node).scale() else {
             let function = match i8::try_from(digits).map_err(|_| beyond())? {
@@ -228,6 +221,6 @@ impl Compiler<'_> {
             _ => Type::Decimal(digits.max(0) as u8),
         };
         let op = Op::Call(Function::Round(rounding, by, times), [node].into());
-        Ok(self.node(op, ty, &[node], digits < 0 || !self.is_query()))
+        Ok(self.node(op, ty, digits < 0 || !self.is_query()))
     }
 }

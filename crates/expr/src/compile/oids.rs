@@ -54,12 +54,10 @@ impl Compiler<'_> {
             let found = pairs.iter().find(|(own, _)| own.cell() == known);
             return Ok(self.constant(found.map(|(_, value)| value.cell()), values.into()));
         }
-        let keys = self
-            .program
-            .bytes(&array::of(pairs.iter().map(|pair| Some(pair.0.cell()))), Type::Array(keys));
-        let values = self
-            .program
-            .bytes(&array::of(pairs.into_iter().map(|pair| Some(pair.1))), Type::Array(values));
+        let all_keys = array::of(pairs.iter().map(|pair| Some(pair.0.cell())));
+        let keys = self.program.bytes(&all_keys, Type::Array(keys));
+        let all_values = array::of(pairs.into_iter().map(|pair| Some(pair.1)));
+        let values = self.program.bytes(&all_values, Type::Array(values));
         let place = self.invoke("array_position", &[keys, key])?;
         self.invoke("array_item", &[values, place])
     }
@@ -72,13 +70,11 @@ impl Compiler<'_> {
             (!object.schema.starts_with("pg_temp"), object.schema != "public")
         });
         for (oid, object) in objects {
-            let names = [
-                Some(format!("{}.{}", object.schema, object.name)),
-                is_visible(&object).then_some(object.name),
-            ];
-            pairs.extend(
-                names.into_iter().flatten().map(|name| (name.to_lowercase().into(), oid.into())),
-            );
+            let whole = format!("{}.{}", object.schema, object.name);
+            pairs.push((whole.to_lowercase().into(), oid.into()));
+            if is_visible(&object) {
+                pairs.push((object.name.to_lowercase().into(), oid.into()));
+            }
         }
         let key = self.invoke_as(ty, "name_key", &[name])?;
         self.looked_up(key, pairs, [Element::Text, Element::Int])
@@ -86,14 +82,8 @@ impl Compiler<'_> {
 
     /// The oid that a number, a name or the text of a number stands for. An unknown name is an error.
     fn oid(&mut self, ty: &str, node: NodeId) -> Compiled {
-        let node = self.adapt(
-            node,
-            if self.program.remarks.parameters.contains_key(&node) {
-                Type::Text
-            } else {
-                Type::Int
-            },
-        );
+        let is_open = self.program.remarks.parameters.contains_key(&node);
+        let node = self.adapt(node, if is_open { Type::Text } else { Type::Int });
         if self.ty(node) != Type::Text {
             return self.coerce(ty, node, Type::Int);
         }
@@ -102,10 +92,9 @@ impl Compiler<'_> {
             (Some(Cell::Text(name)), Op::Null)
                 if !self.program.remarks.parameters.contains_key(&node) =>
             {
-                let message = format!(
-                    "there is no '{}' for {ty}; to_{ty} gives null for such a name",
-                    String::from_utf8_lossy(name)
-                );
+                let name = String::from_utf8_lossy(name);
+                let message =
+                    format!("there is no '{name}' for {ty}; to_{ty} gives null for such a name");
                 let code = if ty == "regclass" {
                     SqlState::UNDEFINED_TABLE
                 } else {
@@ -120,6 +109,11 @@ impl Compiler<'_> {
         }
     }
 
+    /// The same for an argument.
+    fn oid_of(&mut self, ty: &str, arg: &Expr) -> Compiled {
+        self.expression(arg).and_then(|node| self.oid(ty, node))
+    }
+
     /// Compiles a cast to `regclass` or one of its kin.
     pub(super) fn named_oid(&mut self, ty: &str, node: NodeId) -> Compiled {
         if ty.starts_with("regproc") {
@@ -131,12 +125,9 @@ impl Compiler<'_> {
         }
         let oid = self.oid(ty, node)?;
         let name = if let Some(kind) = kind_of(ty) {
-            let names = self
-                .objects(ty, kind)?
-                .iter()
-                .map(|(oid, object)| ((*oid).into(), shown(object).into()))
-                .collect();
-            self.looked_up(oid, names, [Element::Int, Element::Text])?
+            let objects = self.objects(ty, kind)?;
+            let names = objects.iter().map(|(oid, object)| ((*oid).into(), shown(object).into()));
+            self.looked_up(oid, names.collect(), [Element::Int, Element::Text])?
         } else {
             let typmod = self.integer(-1);
             self.invoke("format_type", &[oid, typmod])?
@@ -164,10 +155,7 @@ impl Compiler<'_> {
         kind: ObjectKind,
         text: fn(&CatalogObject) -> &str,
     ) -> Compiled {
-        let (oid, objects) = (
-            self.expression(oid).and_then(|node| self.oid("regclass", node))?,
-            self.objects(name, kind)?,
-        );
+        let (oid, objects) = (self.oid_of("regclass", oid)?, self.objects(name, kind)?);
         let texts = objects
             .iter()
             .filter(|(_, object)| !text(object).is_empty())
@@ -182,7 +170,7 @@ impl Compiler<'_> {
         [relation]: [&Expr; 1],
         column: Option<&Expr>,
     ) -> Compiled {
-        let oid = self.expression(relation).and_then(|node| self.oid("regclass", node))?;
+        let oid = self.oid_of("regclass", relation)?;
         let (bits, none) = (self.integer(u16::BITS), self.integer(0));
         let column = column.map_or(Ok(none), |column| self.expression(column))?;
         let high = self.invoke_as(name, "int8shl", &[oid, bits])?;
@@ -190,20 +178,17 @@ impl Compiler<'_> {
         let objects = self.objects(name, ObjectKind::Relation)?;
         let texts = objects.iter().flat_map(|(oid, object)| {
             let key = move |column: u16| oid << u16::BITS | i64::from(column);
-            object
-                .comments
-                .iter()
-                .map(move |(column, text)| (key(*column).into(), (&**text).into()))
+            let comments = object.comments.iter();
+            comments.map(move |(column, text)| (key(*column).into(), (&**text).into()))
         });
         self.looked_up(key, texts.collect(), [Element::Int, Element::Text])
     }
 
     /// The sequence that a column owns.
     pub(crate) fn owned_sequence(&mut self, name: &str, [table, column]: [&Expr; 2]) -> Compiled {
-        let oid = self.expression(table).and_then(|node| self.oid("regclass", node))?;
-        let key = self
-            .expression(column)
-            .and_then(|column| self.invoke_as(name, "column_key", &[oid, column]))?;
+        let oid = self.oid_of("regclass", table)?;
+        let column = self.expression(column)?;
+        let key = self.invoke_as(name, "column_key", &[oid, column])?;
         let objects = self.objects(name, ObjectKind::Relation)?;
         let names = objects.iter().flat_map(|(oid, object)| {
             let owned = object.sequences.iter();
@@ -241,7 +226,7 @@ impl Compiler<'_> {
         let user = user.map_or_else(|| self.context(name).map(|context| context.user), Ok)?;
         let wanted = self.known_text(wanted, "privilege")?.unwrap_or_default().to_uppercase();
         let ty = if name == "has_schema_privilege" { "regnamespace" } else { "regclass" };
-        let oid = self.expression(object).and_then(|node| self.oid(ty, node))?;
+        let oid = self.oid_of(ty, object)?;
         let holds = |(holder, has): &(String, String)| {
             (*holder == user || holder == "public")
                 && has.split(", ").any(|own| wanted.split(',').any(|one| one.trim() == own))
@@ -252,10 +237,9 @@ impl Compiler<'_> {
     }
 
     pub(crate) fn size(&mut self, name: &str, [table]: [&Expr; 1]) -> Compiled {
-        let oid = self.expression(table).and_then(|node| self.oid("regclass", node))?;
-        let sizes = self
-            .objects(name, ObjectKind::Relation)?
-            .into_iter()
+        let oid = self.oid_of("regclass", table)?;
+        let objects = self.objects(name, ObjectKind::Relation)?.into_iter();
+        let sizes = objects
             .filter_map(|(oid, object)| Some((oid.into(), i128::from(object.bytes?).into())));
         self.looked_up(oid, sizes.collect(), [Element::Int; 2])
     }
@@ -279,9 +263,8 @@ impl Compiler<'_> {
             !is_visible(object)
                 || temporary.iter().any(|other| other.0 != *oid && other.1.name == object.name)
         });
-        let is_hidden = self.among(oid, hidden.map(|(oid, _)| *oid).chain([0]), |this, oid| {
-            Ok(this.integer(oid))
-        })?;
+        let oids = hidden.map(|(oid, _)| *oid).chain([0]);
+        let is_hidden = self.among(oid, oids, |this, oid| Ok(this.integer(oid)))?;
         Ok(self.negate_if(true, is_hidden))
     }
 }

@@ -18,8 +18,7 @@ impl Compiler<'_> {
         match op {
             Sign::And | Sign::Or => {
                 let (l, r) = (self.truth(left)?, self.truth(right)?);
-                let op = if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) };
-                Ok(self.node(op, Type::Bool, &[l, r], false))
+                Ok(self.logic(if *op == Sign::And { Op::And(l, r) } else { Op::Or(l, r) }))
             }
             Sign::Plus => self.calculation(Arithmetic::Add, left, right),
             Sign::Minus => self.calculation(Arithmetic::Subtract, left, right),
@@ -37,14 +36,9 @@ impl Compiler<'_> {
             | Sign::PGNotILikeMatch
                 if self.program.is_corrected() =>
             {
-                let is_like = self.like(
-                    left,
-                    right,
-                    None,
-                    matches!(op, Sign::PGILikeMatch | Sign::PGNotILikeMatch),
-                )?;
-                Ok(self
-                    .negate_if(matches!(op, Sign::PGNotLikeMatch | Sign::PGNotILikeMatch), is_like))
+                let any_case = matches!(op, Sign::PGILikeMatch | Sign::PGNotILikeMatch);
+                let is_negated = matches!(op, Sign::PGNotLikeMatch | Sign::PGNotILikeMatch);
+                self.like(left, right, None, any_case).map(|like| self.negate_if(is_negated, like))
             }
             Sign::Overlaps => self.overlaps([left, right]),
             Sign::BitwiseXor => self.raised(left, right),
@@ -67,12 +61,8 @@ impl Compiler<'_> {
         if (op, self.ty(l)) == (Arithmetic::Subtract, Type::Json) {
             return self.operator("-", l, r);
         }
-        if [l, r].iter().any(|node| {
-            matches!(
-                self.ty(*node),
-                Type::Timestamp | Type::LocalTimestamp | Type::Time | Type::Interval
-            )
-        }) {
+        let is_time = |ty: Type| ty.is_timestamp() || matches!(ty, Type::Time | Type::Interval);
+        if is_time(self.ty(l)) || is_time(self.ty(r)) {
             return self.arithmetic(op, l, r);
         }
         let (l, r) = (self.infer_number(l, r), self.infer_number(r, l));
@@ -134,16 +124,20 @@ impl Compiler<'_> {
             operands.push(&**right);
             first = left;
         }
+        if !self.program.is_corrected() {
+            // The first language joins only texts.
+            operands.push(first);
+            let texts = operands.iter().rev().map(|operand| self.any_as_text(operand));
+            return texts.collect::<Result<Vec<_>, _>>().map(|texts| self.one_text(&texts));
+        }
         let mut run = vec![self.expression(first)?];
         let mut before = self.own_type(first, run[0]);
         for operand in operands.into_iter().rev() {
             let next = self.expression(operand)?;
             match joiner(before, self.own_type(operand, next)) {
                 Some(name) => {
-                    run = vec![
-                        self.one_value(&run)
-                            .and_then(|left| self.invoke_as("||", name, &[left, next]))?,
-                    ]
+                    let left = self.one_value(&run)?;
+                    run = vec![self.invoke_as("||", name, &[left, next])?];
                 }
                 None => run.push(next),
             }
@@ -161,11 +155,8 @@ impl Compiler<'_> {
         if let [only] = run {
             return Ok(*only);
         }
-        let texts = run
-            .iter()
-            .map(|node| self.convert(*node, Type::Text))
-            .collect::<Result<Vec<_>, _>>()?;
-        Ok(self.call(Function::Concat, Type::Text, &texts, false))
+        let texts = run.iter().map(|node| self.convert(*node, Type::Text));
+        texts.collect::<Result<Vec<_>, _>>().map(|texts| self.one_text(&texts))
     }
 
     /// What `to_jsonb` gives.

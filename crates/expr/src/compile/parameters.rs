@@ -87,14 +87,12 @@ impl Compiler<'_> {
 
     /// The same for an operand of a calculation.
     pub(super) fn infer_number(&mut self, node: NodeId, other: NodeId) -> NodeId {
-        self.infer(
-            node,
-            match self.ty(other) {
-                Type::Date => Type::Int,
-                ty if ty.is_number() => ty,
-                _ => Type::Numeric(0),
-            },
-        )
+        let wanted = match self.ty(other) {
+            Type::Date => Type::Int,
+            ty if ty.is_number() => ty,
+            _ => Type::Numeric(0),
+        };
+        self.infer(node, wanted)
     }
 
     /// Compiles an argument that may be any number. The caller checks the type.

@@ -56,34 +56,21 @@ impl Compiler<'_> {
                 Some(change(only))
             }
         };
-        let known = match text_literal(pattern) {
-            Some(literal) => literal.to_owned(),
-            None => {
-                self.newer("like with a pattern that is no literal");
-                let pattern = self.text(name, pattern)?;
-                let Some(Constant::Text(known)) =
-                    self.program.constant(&self.program.nodes[pattern])
-                else {
-                    let pattern = self.lower_if(any_case, pattern);
-                    return Ok(self.call(
-                        Function::Like(escape),
-                        Type::Bool,
-                        &[text, pattern],
-                        true,
-                    ));
-                };
-                known
-            }
+        let known = if let Some(literal) = text_literal(pattern) {
+            literal.to_owned()
+        } else {
+            self.newer("like with a pattern that is no literal");
+            let pattern = self.text(name, pattern)?;
+            let Some(Constant::Text(known)) = self.known_value(pattern) else {
+                let operands = [text, self.lower_if(any_case, pattern)];
+                return Ok(self.call(Function::Like(escape), Type::Bool, &operands, true));
+            };
+            known
         };
         let pattern: String = known.chars().map(change).collect();
         Pattern::new(&pattern, escape)?;
         let pattern = self.text_literal(&pattern);
-        Ok(self.node(
-            Op::Call(Function::Like(escape), [text, pattern].into()),
-            Type::Bool,
-            &[text],
-            false,
-        ))
+        Ok(self.call(Function::Like(escape), Type::Bool, &[text, pattern], false))
     }
 
     fn lower_if(&mut self, lower: bool, text: NodeId) -> NodeId {
@@ -160,10 +147,8 @@ impl Compiler<'_> {
         let pattern = self.known_text(pattern, "regular expression")?;
         let flags = flags
             .map_or(Ok(Some(String::new())), |flags| self.known_text(flags, "list of flags"))?;
-        pattern
-            .zip(flags)
-            .map(|(pattern, flags)| check(self.program, &pattern, &flags, full))
-            .transpose()
+        let Some((pattern, flags)) = pattern.zip(flags) else { return Ok(None) };
+        check(self.program, &pattern, &flags, full).map(Some)
     }
 
     fn regex_call(
@@ -180,15 +165,14 @@ impl Compiler<'_> {
             RegexUse::By(kernel) => (kernel.gives(), !(kernel.entry().is_total)(&Op::Null)),
             _ => (Type::Text, false),
         };
-        let fails = fails || operands.iter().any(|node| self.program.nodes[*node].fallible);
         let op = Op::Call(Function::Regex(purpose), operands.into());
+        let fails = fails || self.program.passes_errors(&op);
         // It is added also if it is a constant, so that it counts.
         let call = self.program.add(op, ColumnType { ty, nullable: true }, fails);
         if self.program.regexes() > REGEXES {
-            return Err(format!(
-                "a query has at most {REGEXES} regular expressions; join some with |"
-            )
-            .into());
+            let message =
+                format!("a query has at most {REGEXES} regular expressions; join some with |");
+            return Err(message.into());
         }
         Ok(call)
     }

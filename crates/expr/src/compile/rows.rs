@@ -1,6 +1,5 @@
 //! Compiles comparisons of row values, such as `(a, b) < (1, 2)`, into those of their fields.
 
-use cortado_types::Type;
 use sqlparser::ast::{Expr, InTarget};
 
 use super::{Compiled, Compiler};
@@ -43,22 +42,21 @@ impl Compiler<'_> {
         let Some(fields) = row_fields(row) else { return Ok(None) };
         self.only_in_sql("a row of values")?;
         let (is_negated, test) = match whole {
-            Expr::IsDistinctFrom(_, other) | Expr::IsNotDistinctFrom(_, other) => (
-                matches!(whole, Expr::IsDistinctFrom(..)),
-                self.combined(Op::And, pairs(row, other)?, |this, (l, r)| this.same(l, r))?,
-            ),
-            Expr::In { expr: _, target: InTarget::List(list), negated, global: _ } => (
-                *negated,
-                self.combined(Op::Or, list, |this, other| {
-                    this.compare_rows(Comparison::Equal, row, other)
-                })?,
-            ),
-            Expr::Between { expr: _, negated, low, high } => (
-                *negated,
-                self.combined(Op::And, [(low, row), (row, high)], |this, (l, r)| {
-                    this.compare_rows(Comparison::LessEqual, l, r)
-                })?,
-            ),
+            Expr::IsDistinctFrom(_, other) | Expr::IsNotDistinctFrom(_, other) => {
+                let same =
+                    self.combined(Op::And, pairs(row, other)?, |this, (l, r)| this.same(l, r))?;
+                (matches!(whole, Expr::IsDistinctFrom(..)), same)
+            }
+            Expr::In { expr: _, target: InTarget::List(list), negated, global: _ } => {
+                let equal =
+                    |this: &mut Self, other| this.compare_rows(Comparison::Equal, row, other);
+                (*negated, self.combined(Op::Or, list, equal)?)
+            }
+            Expr::Between { expr: _, negated, low, high } => {
+                let above = self.compare_rows(Comparison::LessEqual, low, row)?;
+                let below = self.compare_rows(Comparison::LessEqual, row, high)?;
+                (*negated, self.logic(Op::And(above, below)))
+            }
             Expr::IsNull(_) => (false, self.combined(Op::And, fields, Self::is_null)?),
             _ => (true, self.combined(Op::Or, fields, Self::is_null)?),
         };
@@ -74,12 +72,8 @@ impl Compiler<'_> {
             let own = self.compare(op, l, r)?;
             rest = Some(match (rest, op) {
                 (None, _) => own,
-                (Some(rest), Comparison::Equal) => {
-                    self.node(Op::And(own, rest), Type::Bool, &[own, rest], false)
-                }
-                (Some(rest), Comparison::NotEqual) => {
-                    self.node(Op::Or(own, rest), Type::Bool, &[own, rest], false)
-                }
+                (Some(rest), Comparison::Equal) => self.logic(Op::And(own, rest)),
+                (Some(rest), Comparison::NotEqual) => self.logic(Op::Or(own, rest)),
                 (Some(rest), _) => self
                     .compare(Comparison::Equal, l, r)
                     .map(|is_equal| self.choose(is_equal, rest, own))?,

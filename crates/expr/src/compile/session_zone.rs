@@ -3,8 +3,7 @@
 use cortado_types::Type::{self, LocalTimestamp, Timestamp};
 use cortado_types::interval::Interval;
 
-use super::Compiler;
-use crate::error::CompileError;
+use super::{Compiled, Compiler};
 use crate::function::Function;
 use crate::program::{NodeId, Op};
 
@@ -26,7 +25,7 @@ impl Compiler<'_> {
                 if has_instant =>
             {
                 let op = op.with_operands(|node| self.moved_to(LocalTimestamp, node));
-                self.node(op.clone(), ty, &op.operands(), true)
+                self.node(op, ty, true)
             }
             Op::Call(Function::Relabel, _) if ty.is_timestamp() => self.moved_to(ty, first),
             Op::Call(Function::Midnight, _) if ty == Timestamp => {
@@ -42,7 +41,7 @@ impl Compiler<'_> {
     }
 
     /// A time that is moved by an interval. The length of months and days depends on the zone.
-    pub(super) fn moved_by(&mut self, time: NodeId, by: Interval) -> Result<NodeId, CompileError> {
+    pub(super) fn moved_by(&mut self, time: NodeId, by: Interval) -> Compiled {
         let is_zoned = self.program.remarks.settings.zone.is_some() && self.ty(time) == Timestamp;
         if !is_zoned || (by.months, by.days) == (0, 0) {
             return Ok(self.call(Function::Shift(by), self.ty(time), &[time], true));

@@ -49,10 +49,8 @@ impl Compiler<'_> {
         args: &[&Expr],
     ) -> Result<Vec<(&'static str, NodeId)>, CompileError> {
         if name == SPLIT {
-            return Ok(vec![(
-                SPLIT,
-                self.regex_search(name, args, "match_gaps", &[Extra::Flags])?,
-            )]);
+            let parts = self.regex_search(name, args, "match_gaps", &[Extra::Flags])?;
+            return Ok(vec![(SPLIT, parts)]);
         }
         let nodes = self.arguments(args)?;
         match columns_of(name).unwrap_or_default() {

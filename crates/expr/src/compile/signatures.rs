@@ -6,7 +6,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::counted;
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::function::{Function, Scalar};
 use crate::program::{Node, NodeId, Op};
 use crate::signature::Param;
@@ -38,12 +38,8 @@ impl Compiler<'_> {
         let signature = scalar.entry().signature();
         let zoned = signature.takes.strip_prefix(&[Param::Zone]);
         let takes = zoned.unwrap_or(signature.takes);
-        counted(
-            shown,
-            args,
-            takes.len() - signature.optional,
-            if signature.is_variadic { takes.len().max(args.len()) } else { takes.len() },
-        )?;
+        let most = if signature.is_variadic { takes.len().max(args.len()) } else { takes.len() };
+        counted(shown, args, takes.len() - signature.optional, most)?;
         let pairs = Vec::from_iter(
             args.iter().enumerate().map(|(at, node)| (*node, takes[at.min(takes.len() - 1)])),
         );
@@ -64,13 +60,10 @@ impl Compiler<'_> {
                 _ => self.coerce(shown, node, resolved(param)?)?,
             });
         }
-        let fallible = !(scalar.entry().is_total)(&Op::Null)
-            || operands.iter().any(|node| self.program.nodes[*node].fallible);
+        let op = Op::Call(Function::Scalar(scalar), operands.into());
+        let fallible = !(scalar.entry().is_total)(&Op::Null) || self.program.passes_errors(&op);
         let ty = ColumnType { ty: resolved(signature.gives)?, nullable: true };
-        Ok(self.folded(
-            Node { op: Op::Call(Function::Scalar(scalar), operands[..].into()), ty, fallible },
-            &operands,
-        ))
+        Ok(self.folded(Node { op, ty, fallible }))
     }
 
     /// The one type of the items in a call.
@@ -89,11 +82,8 @@ impl Compiler<'_> {
             Type::Decimal(scale) if has_literal => Type::Numeric(scale),
             ty => ty,
         };
-        Ok(if !ty.is_timestamp() && pairs.iter().any(|(_, param)| *param == Param::Moment) {
-            Type::Timestamp
-        } else {
-            ty
-        })
+        let takes_moment = pairs.iter().any(|(_, param)| *param == Param::Moment);
+        Ok(if takes_moment && !ty.is_timestamp() { Type::Timestamp } else { ty })
     }
 
     /// Whether it is a `NULL` or a text, which takes the type of what it meets.
@@ -130,7 +120,7 @@ impl Compiler<'_> {
             None => is_implicit(from, to) || self.is_untyped(node),
         };
         if from != to && !fits {
-            return Err(format!("'{name}' can't be applied to {from:#}; expected {to:#}").into());
+            return inapplicable(name, from, &format!("{to:#}"));
         }
         if (from, to) == (Type::Numeric(0), Type::Int) {
             return self.whole_number(name, node);

@@ -2,12 +2,12 @@
 
 mod formats;
 
-use cortado_types::{Choice, ColumnType, Type};
-use sqlparser::ast::{BinaryOperator, Expr, TrimWhereField};
+use cortado_types::{Choice, Type};
+use sqlparser::ast::{Expr, TrimWhereField};
 
 use super::{Compiled, Compiler};
 use crate::call::{optional, text_literal};
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::function::{Function, Side};
 use crate::program::{Arithmetic, Comparison, NodeId, Op};
 
@@ -21,10 +21,7 @@ impl Compiler<'_> {
         let node = self.expression(expr)?;
         match self.ty(node) {
             Type::Text => Ok(node),
-            ty => Err(format!(
-                "'{name}' can't be applied to {ty:#}; expected a text, as in cast({expr} as text)"
-            )
-            .into()),
+            ty => inapplicable(name, ty, &format!("a text, as in cast({expr} as text)")),
         }
     }
 
@@ -56,7 +53,7 @@ impl Compiler<'_> {
         let mut nodes = vec![self.text("substring", text)?];
         nodes.push(match from {
             Some(from) => self.whole("substring", from)?,
-            None => self.node(Op::Number(1), Type::Int, &[], false),
+            None => self.integer(1),
         });
         if let Some(length) = length {
             nodes.push(self.whole("substring", length)?);
@@ -81,14 +78,12 @@ impl Compiler<'_> {
 
     /// Lets a negative start lie before the text, where the kernel would count from its end.
     fn clamp_start(&mut self, range: &mut [NodeId]) -> Result<(), CompileError> {
-        let (from, zero) = (range[0], self.program.apply(Op::Number(0), Type::Int));
+        let (from, zero) = (range[0], self.integer(0));
         let is_before = self.compare(Comparison::Less, from, zero)?;
         range[0] = self.choose(is_before, zero, from);
         if let Some(length) = range.get_mut(1) {
-            let (has_some, rest) = (
-                self.compare(Comparison::Greater, *length, zero)?,
-                self.arithmetic(Arithmetic::Add, *length, from)?,
-            );
+            let has_some = self.compare(Comparison::Greater, *length, zero)?;
+            let rest = self.arithmetic(Arithmetic::Add, *length, from)?;
             let rest = self.call(Function::Greatest, Type::Int, &[rest, zero], false);
             let rest = self.choose(has_some, rest, *length);
             *length = self.choose(is_before, rest, *length);
@@ -144,13 +139,8 @@ impl Compiler<'_> {
         }
         let all = self.one_text(&nodes);
         let length = self.kernel("length", &[separator]);
-        let one = self.program.apply(Op::Number(1), Type::Int);
-        let from = self.node(
-            Op::Arithmetic(Arithmetic::Add, length, one),
-            Type::Int,
-            &[length, one],
-            false,
-        );
+        let one = self.integer(1);
+        let from = self.node(Op::Arithmetic(Arithmetic::Add, length, one), Type::Int, false);
         Ok(self.call(Function::Substring, Type::Text, &[all, from], false))
     }
 
@@ -160,26 +150,12 @@ impl Compiler<'_> {
             return node;
         }
         let empty = self.text_literal("");
-        let ty = ColumnType { ty: Type::Text, nullable: false };
-        self.program.add(Op::Coalesce(node, empty), ty, self.program.nodes[node].fallible)
+        self.program.apply_as(Op::Coalesce(node, empty), Type::Text, false)
     }
 
     /// All texts, one after the other.
-    fn one_text(&mut self, texts: &[NodeId]) -> NodeId {
+    pub(super) fn one_text(&mut self, texts: &[NodeId]) -> NodeId {
         self.call(Function::Concat, Type::Text, texts, false)
-    }
-
-    /// Compiles `a || b || …`, which is null if one of them is.
-    pub(crate) fn joined(&mut self, expr: &Expr) -> Compiled {
-        let (mut operands, mut rest) = (Vec::new(), expr);
-        while let Expr::BinaryOp { left, op: BinaryOperator::StringConcat, right } = rest {
-            operands.push(&**right);
-            rest = left;
-        }
-        operands.push(rest);
-        let nodes = operands.iter().rev().map(|operand| self.any_as_text(operand));
-        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
-        Ok(self.one_text(&nodes))
     }
 }
 

@@ -8,7 +8,7 @@ use sqlparser::ast::Expr;
 
 use super::{Compiled, Compiler};
 use crate::call::{exactly, optional};
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::function::{ClockPart, Function, Interval, Rounding, Unit};
 use crate::program::{Arithmetic, DatePart, NodeId, Op};
 use crate::remarks::Correction;
@@ -29,8 +29,6 @@ impl Compiler<'_> {
         let part = unit::part(name)
             .ok_or_else(|| format!("there is no part '{name}' of a time; expected {PARTS}"))?;
         let node = self.argument(from, Timestamp)?;
-        let wrong =
-            |ty| Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp").into());
         match (part, self.ty(node)) {
             (_, Type::Interval) | (Extracted::Epoch, Type::Time) => {
                 self.interval_part(name, part, node)
@@ -58,7 +56,7 @@ impl Compiler<'_> {
                     self.call(Function::Epoch, Type::Decimal(EPOCH_SCALE), &[node], false);
                 self.shown_epoch(seconds, ty)
             }
-            (_, ty) => wrong(ty),
+            (_, ty) => inapplicable(name, ty, "a timestamp"),
         }
     }
 
@@ -81,34 +79,30 @@ impl Compiler<'_> {
             ("year_half", Date | Timestamp | LocalTimestamp) => {
                 Ok(self.date_part(DatePart::YearHalf, Type::YearHalf, node))
             }
-            ("date", Timestamp | LocalTimestamp) => {
-                Ok(self.node(Op::DateOf(node), Date, &[node], false))
-            }
+            ("date", Timestamp | LocalTimestamp) => Ok(self.node(Op::DateOf(node), Date, false)),
             ("date", Date | Type::Text) => {
                 self.newer("date of a date or a text");
                 self.convert(node, Date)
             }
             ("time", Timestamp | LocalTimestamp) => {
-                Ok(self.node(Op::TimeOf(node), Type::Time, &[node], false))
+                Ok(self.node(Op::TimeOf(node), Type::Time, false))
             }
-            (_, ty) => {
-                Err(format!("'{name}' can't be applied to {ty:#}; expected a timestamp").into())
-            }
+            (_, ty) => inapplicable(name, ty, "a timestamp"),
         }
     }
 
     /// A part of the day of a date or timestamp.
     pub(crate) fn date_part(&mut self, part: DatePart, ty: Type, node: NodeId) -> NodeId {
         let date = match self.ty(node) {
-            Timestamp | LocalTimestamp => self.node(Op::DateOf(node), Date, &[node], false),
+            Timestamp | LocalTimestamp => self.node(Op::DateOf(node), Date, false),
             _ => node,
         };
-        self.node(Op::DatePart(part, date), ty, &[date], false)
+        self.node(Op::DatePart(part, date), ty, false)
     }
 
     fn clock_part(&mut self, part: ClockPart, node: NodeId) -> NodeId {
         let time = match self.ty(node) {
-            Timestamp | LocalTimestamp => self.node(Op::TimeOf(node), Type::Time, &[node], false),
+            Timestamp | LocalTimestamp => self.node(Op::TimeOf(node), Type::Time, false),
             _ => node,
         };
         self.call(Function::Clock(part), Type::Int, &[time], false)
@@ -141,10 +135,7 @@ impl Compiler<'_> {
     fn checked_moment(&mut self, name: &str, node: NodeId, convert: FromDate<Self>) -> Compiled {
         match self.ty(node) {
             Date | Timestamp | LocalTimestamp => Ok(convert(self, node)),
-            ty => {
-                Err(format!("'{name}' can't be applied to {ty:#}; expected a date or timestamp")
-                    .into())
-            }
+            ty => inapplicable(name, ty, "a date or timestamp"),
         }
     }
 
@@ -176,11 +167,8 @@ impl Compiler<'_> {
                     "'date_trunc' with a zone takes a time in UTC; name the zone once".into()
                 );
             }
-            let operands = [
-                self.in_session_zone(&Op::Call(Function::Relabel, [node].into()), Timestamp)
-                    .unwrap_or(node),
-                zone,
-            ];
+            let relabel = Op::Call(Function::Relabel, [node].into());
+            let operands = [self.in_session_zone(&relabel, Timestamp).unwrap_or(node), zone];
             return Ok(self.call(Function::TruncateIn(unit), Timestamp, &operands, true));
         }
         // A week can begin before the first year.
@@ -204,25 +192,21 @@ impl Compiler<'_> {
     pub(crate) fn date_arithmetic(&mut self, op: Arithmetic, l: NodeId, r: NodeId) -> Compiled {
         let (day, days) = match (op, self.ty(l), self.ty(r)) {
             (Arithmetic::Subtract, Date, Date) => {
-                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Int, &[l, r], false));
+                return Ok(self.node(Op::Arithmetic(op, l, r), Type::Int, false));
             }
             (Arithmetic::Add, Date, Type::Int) => (l, r),
             (Arithmetic::Add, Type::Int, Date) => (r, l),
             (Arithmetic::Subtract, Date, Type::Int) => {
-                let zero = self.node(Op::Number(0), Type::Int, &[], false);
+                let zero = self.integer(0);
                 let negated = Op::Arithmetic(Arithmetic::Subtract, zero, r);
-                (l, self.node(negated, Type::Int, &[r], true))
+                (l, self.node(negated, Type::Int, true))
             }
-            (
-                Arithmetic::Subtract,
-                Date | Timestamp | LocalTimestamp,
-                Date | Timestamp | LocalTimestamp,
-            ) => {
-                return Err(
-                    "the difference of timestamps needs a unit, as in date_diff('second', \
-                            start, end)"
-                        .into(),
-                );
+            (Arithmetic::Subtract, l, r)
+                if [l, r].iter().all(|ty| ty.is_timestamp() || *ty == Date) =>
+            {
+                let message = "the difference of timestamps needs a unit, as in \
+                               date_diff('second', start, end)";
+                return Err(message.into());
             }
             (_, l, r) => {
                 return Err(
@@ -275,12 +259,8 @@ impl Compiler<'_> {
     /// A timestamp whose seconds have so many fractional digits.
     pub(super) fn rounded_time(&mut self, time: NodeId, digits: u8) -> NodeId {
         let width = 10_i128.pow((EPOCH_SCALE - digits).into());
-        let later = self.call(
-            Function::Shift(Interval { nanos: width / 2, ..Interval::default() }),
-            self.ty(time),
-            &[time],
-            true,
-        );
+        let half = Interval { nanos: width / 2, ..Interval::default() };
+        let later = self.call(Function::Shift(half), self.ty(time), &[time], true);
         let origin = self.program.apply(Op::Number(BIN_ORIGIN), Timestamp);
         self.call(Function::Bin(width), self.ty(time), &[later, origin], true)
     }

@@ -128,11 +128,9 @@ impl Declared {
             DataType::Array(
                 ArrayElemTypeDef::SquareBracket(item, _) | ArrayElemTypeDef::Qualified(item, _),
             ) => {
-                let (item, declared) = Self::under(item, settings)
-                    .map(|(ty, declared)| {
-                        (ty, if declared == Self::Varying { Self::Type } else { declared })
-                    })
-                    .filter(|(ty, declared)| *declared == Self::Type || ty.is_number())?;
+                let (item, declared) = Self::under(item, settings)?;
+                let declared = if declared == Self::Varying { Self::Type } else { declared };
+                (declared == Self::Type || item.is_number()).then_some(())?;
                 Some((Type::array_of(item)?, declared))
             }
             other => {

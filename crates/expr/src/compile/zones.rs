@@ -6,7 +6,7 @@ use cortado_types::{Choice, SqlState, Type};
 use sqlparser::ast::{DataType, Expr, TimezoneInfo, TypedString};
 
 use super::{Compiled, Compiler};
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::function::Function;
 use crate::program::{NodeId, Op};
 use crate::remarks::Correction;
@@ -18,10 +18,8 @@ impl Compiler<'_> {
     pub(crate) fn in_zone(&mut self, written: &Expr, zone: &Expr) -> Compiled {
         self.newer("at time zone");
         let (time, zone) = if self.program.is_corrected() {
-            (
-                self.argument(written, Type::Timestamp)?,
-                self.zone(zone)?.unwrap_or_else(|| self.null(Type::Text)),
-            )
+            let time = self.argument(written, Type::Timestamp)?;
+            (time, self.zone(zone)?.unwrap_or_else(|| self.null(Type::Text)))
         } else {
             let Some(name) = self.known_zone(zone)? else { return Ok(self.null(Type::Timestamp)) };
             (self.argument(written, Type::Timestamp)?, self.text_literal(&name))
@@ -35,12 +33,7 @@ impl Compiler<'_> {
                 (Function::InZone, Type::LocalTimestamp)
             }
             Type::Timestamp => return self.in_zone_once(time, zone),
-            ty => {
-                return Err(format!(
-                    "'at time zone' can't be applied to {ty:#}; expected a timestamp"
-                )
-                .into());
-            }
+            ty => return inapplicable("at time zone", ty, "a timestamp"),
         };
         let warning = self.doubt(written, time, zone);
         self.program.remarks.warnings.extend(warning);
@@ -81,14 +74,11 @@ impl Compiler<'_> {
         if matches!(self.program.nodes[time].op, Op::Call(Function::InZone, _)) {
             return Err("'at time zone' takes a time in UTC, and this is a local one; say it once, and give \
                         the column a `zone` if its times are local"
-                .to_owned().into());
+                .into());
         }
         // It is not computed now, so that a second `at time zone` finds it.
-        Ok(self.program.add(
-            Op::Call(Function::InZone, [time, zone].into()),
-            self.program.ty(time),
-            true,
-        ))
+        let op = Op::Call(Function::InZone, [time, zone].into());
+        Ok(self.program.add(op, self.program.ty(time), true))
     }
 
     /// A warning, if PostgreSQL's `timestamp` would convert in the other direction.

@@ -107,11 +107,8 @@ pub(crate) fn of_text<'a>(row: &Row<'a>) -> Computed<'a> {
         (text, separator) => text.split(separator).take(PARTS + 1).collect(),
     };
     (parts.len() <= PARTS).then_some(())?;
-    value(array::of(
-        parts
-            .into_iter()
-            .map(|part| (row.cell(2) != Some(Cell::Text(part.as_bytes()))).then_some(part)),
-    ))
+    let is_null = |part: &str| row.cell(2) == Some(Cell::Text(part.as_bytes()));
+    value(array::of(parts.into_iter().map(|part| (!is_null(part)).then_some(part))))
 }
 
 /// The parts of a name such as `public."My table"`.
@@ -126,10 +123,8 @@ pub(crate) fn identifiers(text: &str) -> Option<Vec<String>> {
         }
         let part = if quoted.is_empty() {
             let word;
-            (word, rest) = rest.split_at(
-                rest.find(|c: char| !(c.is_alphanumeric() || "_$".contains(c)))
-                    .unwrap_or(rest.len()),
-            );
+            let end = rest.find(|c: char| !(c.is_alphanumeric() || "_$".contains(c)));
+            (word, rest) = rest.split_at(end.unwrap_or(rest.len()));
             (!word.starts_with(|c: char| c.is_ascii_digit() || c == '$'))
                 .then(|| word.to_ascii_lowercase())?
         } else {

@@ -1,6 +1,6 @@
 //! Converts values to other types.
 
-use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
+use cortado_types::batch::{Column, ERROR, NULL, VALUE, Values};
 use cortado_types::interval::{DAY, Interval};
 use cortado_types::json::Json;
 use cortado_types::number::{Rounding, Spelling, power_of_ten};
@@ -10,16 +10,13 @@ use cortado_types::{Item, Numeric, PRINTED_BYTES, Type, array, decimal, float, i
 
 use super::rowwise::{Computed, Row, value};
 use super::{Operand, checked};
-use crate::arena::{Full, StringArena};
+use crate::arena::{Built, Full, StringArena};
+use crate::arguments::Arguments;
 
 /// The text of each value.
-pub(crate) fn to_text(
-    operand: Operand<'_>,
-    from: Type,
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let (mut spans, mut text) = (vec![(0, 0); rows], Vec::new());
+pub(crate) fn to_text(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let (operand, from) = (args.one(), args.types[0]);
+    let (mut spans, mut text) = (vec![(0, 0); args.rows], Vec::new());
     for (row, span) in spans.iter_mut().enumerate() {
         if operand.state(row) == VALUE {
             text.clear();
@@ -41,17 +38,12 @@ pub(crate) fn to_text(
 }
 
 /// Converts texts and numbers to a type whose values are numbers. A decimal gets at most so many digits.
-pub(crate) fn convert(
-    operand: Operand<'_>,
-    (from, to): (Type, Type),
-    digits: u8,
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
+pub(crate) fn convert(digits: u8, args: &Arguments<'_>) -> Column {
+    let (operand, texts, from, to) = (args.one(), args.texts, args.types[0], args.gives);
     let scale = to.scale().unwrap_or(0);
     let factor = power_of_ten(scale - from.scale().unwrap_or(0).min(scale));
     let limit = power_of_ten(digits).unwrap_or(i128::MAX);
-    checked(operand.states().to_vec(), rows, to, |row| {
+    checked(operand.states().to_vec(), args.rows, to, |row| {
         let value = match from {
             Type::Text if to == Type::Uuid => return read(texts.get(operand.span(row)), to),
             Type::Text => read(texts.get(operand.span(row)), to)?,
@@ -126,15 +118,10 @@ fn single(cell: Cell<'_>, [from, to]: [Type; 2], zone: Option<&TimeZone>) -> Opt
 }
 
 /// Turns the values of a cast into errors if their texts are only loosely of its type.
-pub(crate) fn refuse_loose(
-    column: &mut Column,
-    operand: Operand<'_>,
-    to: Type,
-    rows: usize,
-    texts: Texts<'_>,
-) {
+pub(crate) fn refuse_loose(column: &mut Column, args: &Arguments<'_>) {
+    let (operand, rows) = (args.one(), args.rows);
     for row in (0..rows).filter(|row| operand.state(*row) == VALUE) {
-        if !to.is_strictly(texts.get(operand.span(row))) {
+        if !args.gives.is_strictly(args.texts.get(operand.span(row))) {
             column.states.resize(rows, VALUE);
             column.states[row] = ERROR;
         }

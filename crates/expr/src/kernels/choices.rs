@@ -1,9 +1,10 @@
 //! Picks one of two values for each row.
 
-use cortado_types::batch::{Column, ERROR, NULL, Texts, VALUE, Values};
+use cortado_types::batch::{Column, ERROR, NULL, VALUE, Values};
 use cortado_types::steps;
 
 use super::Operand;
+use crate::arguments::Arguments;
 
 /// The second operand where the first one is true, otherwise the third.
 pub(crate) fn choose([condition, then, other]: [Operand<'_>; 3], rows: usize) -> Column {
@@ -28,12 +29,8 @@ pub(crate) fn coalesce(l: Operand<'_>, r: Operand<'_>, rows: usize) -> Column {
 }
 
 /// The greater or the lesser of two values; a null does not count.
-pub(crate) fn extreme(
-    greatest: bool,
-    [l, r]: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
+pub(crate) fn extreme(greatest: bool, args: &Arguments<'_>) -> Column {
+    let ([l, r], rows, texts) = (args.take(), args.rows, args.texts);
     let is_left = |row| match (l.state(row), r.state(row)) {
         (ERROR, _) | (_, NULL) => true,
         (_, ERROR) | (NULL, _) => false,

@@ -6,6 +6,7 @@ use cortado_types::Type;
 use cortado_types::batch::Column;
 
 use super::{Operand, checked, combine};
+use crate::arguments::Arguments;
 use crate::floats::zip;
 use crate::function::{FloatFunction, Rounding};
 
@@ -57,14 +58,9 @@ fn to_digits(rounding: Rounding, digits: i8, operand: Operand<'_>, rows: usize) 
 }
 
 /// Divides by one power of ten, rounds, and multiplies by another.
-pub(crate) fn round(
-    rounding: Rounding,
-    (by, times): (i128, i128),
-    operand: Operand<'_>,
-    rows: usize,
-    ty: Type,
-) -> Column {
-    checked(operand.states().to_vec(), rows, ty, |row| {
+pub(crate) fn round(rounding: Rounding, by: i128, times: i128, args: &Arguments<'_>) -> Column {
+    let operand = args.one();
+    checked(operand.states().to_vec(), args.rows, args.gives, |row| {
         round_one(rounding, operand.number(row), by).checked_mul(times)
     })
 }

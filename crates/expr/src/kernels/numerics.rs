@@ -4,19 +4,17 @@ use cortado_types::batch::{Column, ERROR, VALUE};
 use cortado_types::number::Rounding;
 use cortado_types::{Numeric, Type, float};
 
-use super::{checked, spans, worst};
-use crate::arena::{Full, StringArena};
+use super::{checked, worst};
+use crate::arena::{Built, StringArena};
 use crate::arguments::Arguments;
 use crate::program::Arithmetic;
 
 /// The value of an operand in a row. It may be any number, or a text.
-pub(crate) fn value(arguments: &Arguments<'_>, at: usize, row: usize) -> Option<Numeric> {
-    let operand = arguments.operands[at];
-    match arguments.types[at] {
-        Type::Numeric(_) | Type::Quotient(_) => {
-            Numeric::decode(arguments.texts.get(operand.span(row)))
-        }
-        Type::Text => Numeric::parse(arguments.texts.get(operand.span(row)).trim_ascii()).ok(),
+pub(crate) fn value(args: &Arguments<'_>, at: usize, row: usize) -> Option<Numeric> {
+    let operand = args.operands[at];
+    match args.types[at] {
+        Type::Numeric(_) | Type::Quotient(_) => Numeric::decode(args.texts.get(operand.span(row))),
+        Type::Text => Numeric::parse(args.texts.get(operand.span(row)).trim_ascii()).ok(),
         Type::Float => Numeric::of_float(float::unpack(operand.narrow(row))),
         ty => Some(Numeric::of_decimal(operand.number(row), ty.scale().unwrap_or(0))),
     }
@@ -24,19 +22,19 @@ pub(crate) fn value(arguments: &Arguments<'_>, at: usize, row: usize) -> Option<
 
 /// The numerics that `f` gives for the rows whose operands all have a value. `None` is an error.
 fn numerics(
-    arguments: &Arguments<'_>,
+    args: &Arguments<'_>,
     arena: &mut StringArena<'_>,
-    f: impl Fn(usize) -> Option<Numeric>,
-) -> Result<Column, Full> {
+    f: &dyn Fn(usize) -> Option<Numeric>,
+) -> Built {
     let (mut bytes, mut failed) = (Vec::new(), Vec::new());
-    let mut column = spans(&arguments.operands, arguments.rows, |row| {
+    let mut column = args.spans(|row| {
         bytes.clear();
         f(row).map_or_else(|| failed.push(row), |value| value.encode(&mut bytes));
         arena.push(&bytes)?;
         Ok(arena.close())
     })?;
     for row in failed {
-        column.states.resize(arguments.rows, VALUE);
+        column.states.resize(args.rows, VALUE);
         column.states[row] = ERROR;
     }
     Ok(column)
@@ -45,16 +43,15 @@ fn numerics(
 /// A result of the type `Quotient` has 38 digits. One of the type `Numeric` is exact, or a quotient as PostgreSQL rounds it.
 pub(crate) fn calculate(
     op: Arithmetic,
-    ty: Type,
-    arguments: &Arguments<'_>,
+    args: &Arguments<'_>,
     arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    if let (Arithmetic::Divide, Type::Numeric(scale)) = (op, ty) {
-        return numerics(arguments, arena, |row| {
-            value(arguments, 0, row)?.divided_to(value(arguments, 1, row)?, scale)
+) -> Built {
+    if let (Arithmetic::Divide, Type::Numeric(scale)) = (op, args.gives) {
+        return numerics(args, arena, &|row| {
+            value(args, 0, row)?.divided_to(value(args, 1, row)?, scale)
         });
     }
-    let f: fn(Numeric, Numeric) -> Option<Numeric> = match (op, ty) {
+    let f: fn(Numeric, Numeric) -> Option<Numeric> = match (op, args.gives) {
         (Arithmetic::Divide, _) => Numeric::divided,
         (Arithmetic::Remainder, _) => |l, r| Some(l.divided_whole(r)?.1),
         (Arithmetic::Add, Type::Quotient(_)) => Numeric::plus_approximately,
@@ -64,40 +61,34 @@ pub(crate) fn calculate(
         (Arithmetic::Subtract, _) => |l, r| l.plus(r.negated()),
         (Arithmetic::Multiply, _) => Numeric::times,
     };
-    numerics(arguments, arena, |row| f(value(arguments, 0, row)?, value(arguments, 1, row)?))
+    numerics(args, arena, &|row| f(value(args, 0, row)?, value(args, 1, row)?))
 }
 
-pub(crate) fn convert(
-    arguments: &Arguments<'_>,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    numerics(arguments, arena, |row| value(arguments, 0, row))
+pub(crate) fn convert(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    numerics(args, arena, &|row| value(args, 0, row))
 }
 
-pub(crate) fn absolute(
-    arguments: &Arguments<'_>,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    numerics(arguments, arena, |row| value(arguments, 0, row).map(Numeric::absolute))
+pub(crate) fn absolute(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    numerics(args, arena, &|row| value(args, 0, row).map(Numeric::absolute))
 }
 
 pub(crate) fn round(
     rounding: Rounding,
     digits: i16,
-    arguments: &Arguments<'_>,
+    args: &Arguments<'_>,
     arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    numerics(arguments, arena, |row| value(arguments, 0, row)?.rounded(rounding, digits.into()))
+) -> Built {
+    numerics(args, arena, &|row| value(args, 0, row)?.rounded(rounding, digits.into()))
 }
 
-pub(crate) fn sign(arguments: &Arguments<'_>) -> Column {
-    checked(worst(&arguments.operands), arguments.rows, Type::Int, |row| {
-        value(arguments, 0, row).map(Numeric::sign)
+pub(crate) fn sign(args: &Arguments<'_>) -> Column {
+    checked(worst(&args.operands), args.rows, Type::Int, |row| {
+        value(args, 0, row).map(Numeric::sign)
     })
 }
 
-pub(crate) fn whole_quotient(arguments: &Arguments<'_>) -> Column {
-    checked(worst(&arguments.operands), arguments.rows, Type::Decimal(0), |row| {
-        value(arguments, 0, row)?.divided_whole(value(arguments, 1, row)?)?.0.to_decimal(0)
+pub(crate) fn whole_quotient(args: &Arguments<'_>) -> Column {
+    checked(worst(&args.operands), args.rows, Type::Decimal(0), |row| {
+        value(args, 0, row)?.divided_whole(value(args, 1, row)?)?.0.to_decimal(0)
     })
 }

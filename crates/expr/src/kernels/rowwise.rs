@@ -11,7 +11,7 @@ use cortado_types::{Item, Numeric, OBJECT_PARTS, PARTS, PRINTED_BYTES, Type, arr
 
 use super::texts::RESULT_BYTES;
 use super::{ROW_STEPS, characters, numerics, worst};
-use crate::arena::{Full, StringArena};
+use crate::arena::{Built, Full, StringArena};
 use crate::arguments::Arguments;
 use crate::matcher::Matcher;
 
@@ -130,8 +130,8 @@ impl<'a> Arguments<'a> {
         &self,
         strict: usize,
         arena: &mut StringArena<'a>,
-        compute: impl for<'r> Fn(&Row<'r>) -> Computed<'r>,
-    ) -> Result<Column, Full> {
+        compute: &dyn for<'r> Fn(&Row<'r>) -> Computed<'r>,
+    ) -> Built {
         let mut states = worst(&self.operands);
         states.resize(self.rows, VALUE);
         let (mut numbers, mut wide, mut spans) =
@@ -161,13 +161,11 @@ impl<'a> Arguments<'a> {
         if states.iter().all(|state| *state == VALUE) {
             states.clear();
         }
-        Ok(Column {
-            values: if self.gives.is_bytes() {
-                Values::Texts(spans)
-            } else {
-                Values::widened(numbers, &wide)
-            },
-            states,
-        })
+        let values = if self.gives.is_bytes() {
+            Values::Texts(spans)
+        } else {
+            Values::widened(numbers, &wide)
+        };
+        Ok(Column { values, states })
     }
 }

@@ -3,46 +3,39 @@
 pub(crate) mod groups;
 
 use cortado_types::Type;
-use cortado_types::batch::{Column, Span, Texts, Values};
+use cortado_types::batch::{Column, Span, Values};
 use memchr::memmem;
 
-use super::{Operand, characters, checked, combine, count, fail_where, spans, truths};
-use crate::arena::{Full, StringArena};
+use super::{characters, checked, combine, count, fail_where, truths};
+use crate::arena::{Built, Full, StringArena};
+use crate::arguments::Arguments;
 use crate::function::Side;
 use crate::matcher::{Groups, Matcher};
 use crate::pattern::Pattern;
 
 /// The result of a call whose matcher can't be built, although the compiler has checked it.
-fn errors(operand: Operand<'_>, rows: usize, values: Values) -> Column {
-    fail_where(Column { values, states: operand.states().to_vec() }, rows, |_| true)
+fn errors(args: &Arguments<'_>, values: Values) -> Column {
+    fail_where(Column { values, states: args.one().states().to_vec() }, args.rows, |_| true)
 }
 
 /// Whether each value is in a set, is like a pattern, or has a match of a regular expression.
-pub(crate) fn matches(
-    operand: Operand<'_>,
-    matcher: Option<&Matcher>,
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
-    let Some(matcher) = matcher else { return errors(operand, rows, Values::repeated(0, rows)) };
+pub(crate) fn matches(args: &Arguments<'_>) -> Column {
+    let (operand, rows) = (args.one(), args.rows);
+    let Some(matcher) = args.matcher else { return errors(args, Values::repeated(0, rows)) };
     let states = operand.states().to_vec();
     if operand.is_text() {
-        truths(states, rows, |row| matcher.has_text(texts.get(operand.span(row))))
+        truths(states, rows, |row| matcher.has_text(args.texts.get(operand.span(row))))
     } else {
         truths(states, rows, |row| matcher.has_number(operand.number(row)))
     }
 }
 
 /// Whether each text is like the pattern of its row. A bad pattern is an error.
-pub(crate) fn like(
-    [text, pattern]: [Operand<'_>; 2],
-    escape: Option<char>,
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
-    checked(combine(text, pattern), rows, Type::Bool, |row| {
-        let pattern = Pattern::new(characters(texts.get(pattern.span(row))), escape).ok()?;
-        Some(i128::from(pattern.matches(texts.get(text.span(row)))))
+pub(crate) fn like(escape: Option<char>, args: &Arguments<'_>) -> Column {
+    let [text, pattern] = args.take();
+    checked(combine(text, pattern), args.rows, Type::Bool, |row| {
+        let pattern = Pattern::new(characters(args.texts.get(pattern.span(row))), escape).ok()?;
+        Some(i128::from(pattern.matches(args.texts.get(text.span(row)))))
     })
 }
 
@@ -52,36 +45,26 @@ fn within(text: Span, start: usize, end: usize) -> Span {
 }
 
 /// What a group of the first match holds, or the empty text.
-pub(crate) fn extract(
-    text: Operand<'_>,
-    matcher: Option<&Matcher>,
-    group: usize,
-    rows: usize,
-    texts: Texts<'_>,
-) -> Result<Column, Full> {
-    let Some(Matcher::Regex(regex)) = matcher else {
-        return Ok(errors(text, rows, Values::Texts(vec![(0, 0); rows])));
+pub(crate) fn extract(group: usize, args: &Arguments<'_>) -> Built {
+    let Some(Matcher::Regex(regex)) = args.matcher else {
+        return Ok(errors(args, Values::Texts(vec![(0, 0); args.rows])));
     };
-    spans(&[text], rows, |row| {
+    let text = args.one();
+    args.spans(|row| {
         let span = text.span(row);
-        let found = regex.find(characters(texts.get(span)), 0);
+        let found = regex.find(characters(args.texts.get(span)), 0);
         let place = found.and_then(|groups| groups.get(group)).unwrap_or_default();
         Ok(within(span, place.start, place.end))
     })
 }
 
 /// Replaces the first match of a regular expression, or all matches.
-pub(crate) fn replace(
-    [text, _, replacement]: [Operand<'_>; 3],
-    matcher: Option<&Matcher>,
-    all: bool,
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let Some(Matcher::Regex(regex)) = matcher else {
-        return Ok(errors(text, rows, Values::Texts(vec![(0, 0); rows])));
+pub(crate) fn replace(all: bool, args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let Some(Matcher::Regex(regex)) = args.matcher else {
+        return Ok(errors(args, Values::Texts(vec![(0, 0); args.rows])));
     };
-    spans(&[text, replacement], rows, |row| {
+    let [text, _, replacement] = args.take();
+    args.spans(|row| {
         let span = text.span(row);
         let (text, replacement) = (arena.get(span), arena.get(replacement.span(row)));
         let mut done = None;
@@ -117,14 +100,10 @@ fn expand(
 }
 
 /// Whether the first text has the second at an end, or anywhere.
-pub(crate) fn has(
-    side: Side,
-    [text, part]: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
-    truths(combine(text, part), rows, |row| {
-        let (text, part) = (texts.get(text.span(row)), texts.get(part.span(row)));
+pub(crate) fn has(side: Side, args: &Arguments<'_>) -> Column {
+    let [text, part] = args.take();
+    truths(combine(text, part), args.rows, |row| {
+        let (text, part) = (args.texts.get(text.span(row)), args.texts.get(part.span(row)));
         match side {
             Side::Start => text.starts_with(part),
             Side::End => text.ends_with(part),
@@ -134,25 +113,22 @@ pub(crate) fn has(
 }
 
 /// The number of the character at which the first text has the second, or 0.
-pub(crate) fn position([text, part]: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
-    checked(combine(text, part), rows, Type::Int, |row| {
-        let text = texts.get(text.span(row));
-        let place = memmem::find(text, texts.get(part.span(row)));
+pub(crate) fn position(args: &Arguments<'_>) -> Column {
+    let [text, part] = args.take();
+    checked(combine(text, part), args.rows, Type::Int, |row| {
+        let text = args.texts.get(text.span(row));
+        let place = memmem::find(text, args.texts.get(part.span(row)));
         Some(place.map_or(0, |place| count(&text[..place]) as i128 + 1))
     })
 }
 
 /// A part between separators, counted from 1, or from the end if the number is negative; 0 is an error. An empty
 /// separator has no place.
-pub(crate) fn split_part(
-    operands: [Operand<'_>; 3],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Result<Column, Full> {
-    let [text, separator, number] = operands;
-    let column = spans(&operands, rows, |row| {
+pub(crate) fn split_part(args: &Arguments<'_>) -> Built {
+    let [text, separator, number] = args.take();
+    let column = args.spans(|row| {
         let span = text.span(row);
-        let (text, separator) = (texts.get(span), texts.get(separator.span(row)));
+        let (text, separator) = (args.texts.get(span), args.texts.get(separator.span(row)));
         let places = || memmem::find_iter(text, separator).take_while(|_| !separator.is_empty());
         let index = match number.narrow(row) {
             number if number < 0 => places().count() as i64 + 1 + number,
@@ -164,5 +140,5 @@ pub(crate) fn split_part(
             .map(|end| within(span, std::mem::replace(&mut next, end + separator.len()), end));
         Ok(usize::try_from(index).ok().and_then(|index| parts.nth(index)).unwrap_or_default())
     })?;
-    Ok(fail_where(column, rows, |row| number.narrow(row) == 0))
+    Ok(fail_where(column, args.rows, |row| number.narrow(row) == 0))
 }

@@ -5,12 +5,13 @@ pub(crate) mod letters;
 pub(crate) mod quotes;
 pub(crate) mod template;
 
-use cortado_types::batch::{Column, Span, Texts};
+use cortado_types::batch::{Column, Span};
 use cortado_types::{Type, steps};
 use memchr::memmem;
 
-use super::{Operand, characters, checked, count, fail_where, spans};
-use crate::arena::{Full, StringArena};
+use super::{characters, checked, count, fail_where};
+use crate::arena::{Built, StringArena};
+use crate::arguments::Arguments;
 use crate::case::{lower_char, upper_char};
 use crate::function::Side;
 
@@ -18,13 +19,9 @@ use crate::function::Side;
 pub(super) const RESULT_BYTES: usize = 32 << 20;
 
 /// Upper case, or lower case.
-pub(crate) fn change_case(
-    upper: bool,
-    operand: Operand<'_>,
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    spans(&[operand], rows, |row| {
+pub(crate) fn change_case(upper: bool, args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let operand = args.one();
+    args.spans(|row| {
         let span = operand.span(row);
         let text = arena.get(span);
         let changes = |byte: &u8| {
@@ -44,19 +41,16 @@ pub(crate) fn change_case(
 }
 
 /// The number of characters.
-pub(crate) fn length(operand: Operand<'_>, rows: usize, texts: Texts<'_>) -> Column {
-    checked(operand.states().to_vec(), rows, Type::Int, |row| {
-        Some(count(texts.get(operand.span(row))) as i128)
+pub(crate) fn length(args: &Arguments<'_>) -> Column {
+    let operand = args.one();
+    checked(operand.states().to_vec(), args.rows, Type::Int, |row| {
+        Some(count(args.texts.get(operand.span(row))) as i128)
     })
 }
 
-pub(crate) fn concat(
-    operands: &[Operand<'_>],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    spans(operands, rows, |row| {
-        for operand in operands {
+pub(crate) fn concat(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    args.spans(|row| {
+        for operand in &args.operands {
             arena.push(arena.get(operand.span(row)))?;
         }
         Ok(arena.close())
@@ -64,13 +58,9 @@ pub(crate) fn concat(
 }
 
 /// Replaces each place of the second text by the third; an empty one has no place.
-pub(crate) fn replace(
-    operands: [Operand<'_>; 3],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let [text, from, to] = operands;
-    spans(&operands, rows, |row| {
+pub(crate) fn replace(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let [text, from, to] = args.take();
+    args.spans(|row| {
         let span = text.span(row);
         let (text, from, to) =
             (arena.get(span), arena.get(from.span(row)), arena.get(to.span(row)));
@@ -107,15 +97,11 @@ fn slice(text: &[u8], span: Span, from: i64, to: i64) -> Span {
 
 /// Characters from a position on, which counts from 1, or from the end if it is negative. A negative
 /// length is an error.
-pub(crate) fn substring(
-    [text, from]: [Operand<'_>; 2],
-    length: Option<Operand<'_>>,
-    rows: usize,
-    texts: Texts<'_>,
-) -> Result<Column, Full> {
-    let column = spans(&[text, from, length.unwrap_or(from)], rows, |row| {
+pub(crate) fn substring(args: &Arguments<'_>) -> Built {
+    let ([text, from], length) = (args.take(), args.operands.get(2).copied());
+    let column = args.spans(|row| {
         let span = text.span(row);
-        let bytes = texts.get(span);
+        let bytes = args.texts.get(span);
         let from = match from.narrow(row) {
             from if from < 0 => from.saturating_add(count(bytes) as i64),
             from => from - 1,
@@ -123,21 +109,16 @@ pub(crate) fn substring(
         let length = length.map_or(i64::MAX, |length| length.narrow(row));
         Ok(slice(bytes, span, from, from.saturating_add(length)))
     })?;
-    Ok(fail_where(column, rows, |row| length.is_some_and(|length| length.narrow(row) < 0)))
+    Ok(fail_where(column, args.rows, |row| length.is_some_and(|length| length.narrow(row) < 0)))
 }
 
 /// So many characters at the start or the end; all but so many at the other one if the number is
 /// negative.
-pub(crate) fn end_of_text(
-    side: Side,
-    operands: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Result<Column, Full> {
-    let [text, number] = operands;
-    spans(&operands, rows, |row| {
+pub(crate) fn end_of_text(side: Side, args: &Arguments<'_>) -> Built {
+    let [text, number] = args.take();
+    args.spans(|row| {
         let span = text.span(row);
-        let (bytes, number) = (texts.get(span), number.narrow(row));
+        let (bytes, number) = (args.texts.get(span), number.narrow(row));
         let all = count(bytes) as i64;
         let taken = if number < 0 { all.saturating_add(number) } else { number }.clamp(0, all);
         Ok(match side {
@@ -148,17 +129,12 @@ pub(crate) fn end_of_text(
 }
 
 /// Leaves out the characters of the second text at the ends of the first.
-pub(crate) fn trim(
-    side: Side,
-    operands: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Result<Column, Full> {
-    let [text, removed] = operands;
-    spans(&operands, rows, |row| {
+pub(crate) fn trim(side: Side, args: &Arguments<'_>) -> Built {
+    let [text, removed] = args.take();
+    args.spans(|row| {
         let span = text.span(row);
-        let text = characters(texts.get(span));
-        let removed = characters(texts.get(removed.span(row)));
+        let text = characters(args.texts.get(span));
+        let removed = characters(args.texts.get(removed.span(row)));
         let is_removed = |one: char| steps::take(removed.len()).is_ok() && removed.contains(one);
         let rest = if side == Side::End { text } else { text.trim_start_matches(is_removed) };
         let start = span.0 + (text.len() - rest.len()) as u32;
@@ -168,14 +144,9 @@ pub(crate) fn trim(
 }
 
 /// Fills a text at one end to so many characters, or cuts a longer one. An empty filling adds nothing.
-pub(crate) fn pad(
-    side: Side,
-    operands: [Operand<'_>; 3],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let [text, length, filling] = operands;
-    spans(&operands, rows, |row| {
+pub(crate) fn pad(side: Side, args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let [text, length, filling] = args.take();
+    args.spans(|row| {
         let (span, length) = (text.span(row), length.narrow(row));
         let (text, filling) = (arena.get(span), arena.get(filling.span(row)));
         let missing = length.saturating_sub(count(text) as i64);
@@ -192,13 +163,9 @@ pub(crate) fn pad(
     })
 }
 
-pub(crate) fn repeat(
-    operands: [Operand<'_>; 2],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let [text, times] = operands;
-    spans(&operands, rows, |row| {
+pub(crate) fn repeat(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let [text, times] = args.take();
+    args.spans(|row| {
         let text = arena.get(text.span(row));
         let times = if text.is_empty() { 0 } else { times.narrow(row) };
         (0..times).try_for_each(|_| arena.push(text))?;
@@ -206,12 +173,9 @@ pub(crate) fn repeat(
     })
 }
 
-pub(crate) fn reverse(
-    text: Operand<'_>,
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    spans(&[text], rows, |row| {
+pub(crate) fn reverse(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let text = args.one();
+    args.spans(|row| {
         for character in characters(arena.get(text.span(row))).chars().rev() {
             arena.push(character.encode_utf8(&mut [0; 4]).as_bytes())?;
         }

@@ -14,8 +14,9 @@ use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::TimeZone;
 
 use super::dates::day_from_monday;
-use super::{Operand, characters, checked, combine, map, spans};
-use crate::arena::{Full, StringArena};
+use super::{Operand, characters, checked, combine, map};
+use crate::arena::{Built, StringArena};
+use crate::arguments::Arguments;
 use crate::function::{ClockPart, Interval, Unit};
 
 const MINUTE: i64 = 60 * NANOS_PER_SECOND;
@@ -79,13 +80,8 @@ pub(crate) fn truncate(unit: Unit, operand: Operand<'_>, rows: usize) -> Column 
 }
 
 /// The start of the unit by the clocks of a zone, in UTC. An hour that the clocks show twice is two hours.
-pub(crate) fn truncate_in(
-    unit: Unit,
-    [time, zone]: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-) -> Column {
-    moved_in([time, zone], rows, texts, |zone, day, nanos| {
+pub(crate) fn truncate_in(unit: Unit, args: &Arguments<'_>) -> Column {
+    moved_in(args, |zone, day, nanos| {
         let offset = offset_at(zone, day, nanos)?;
         let (day, nanos) = carried(day, nanos + offset);
         match instant::is_day(day).then(|| start_of(unit, day, nanos))? {
@@ -119,29 +115,22 @@ pub(crate) fn shift(interval: Interval, operand: Operand<'_>, rows: usize) -> Co
 }
 
 /// The local times of instants.
-pub(crate) fn in_zone(operands: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
-    moved_in(operands, rows, texts, |zone, day, nanos| {
-        Some(carried(day, nanos + offset_at(zone, day, nanos)?))
-    })
+pub(crate) fn in_zone(args: &Arguments<'_>) -> Column {
+    moved_in(args, |zone, day, nanos| Some(carried(day, nanos + offset_at(zone, day, nanos)?)))
 }
 
 /// The instants of local times.
-pub(crate) fn from_zone(operands: [Operand<'_>; 2], rows: usize, texts: Texts<'_>) -> Column {
-    moved_in(operands, rows, texts, zoned::to_utc)
+pub(crate) fn from_zone(args: &Arguments<'_>) -> Column {
+    moved_in(args, zoned::to_utc)
 }
 
 /// Like [`moved`], with the zone that each row names.
-fn moved_in(
-    [time, zone]: [Operand<'_>; 2],
-    rows: usize,
-    texts: Texts<'_>,
-    f: impl Fn(&TimeZone, i64, i64) -> Option<(i64, i64)>,
-) -> Column {
-    let zones = RefCell::new(BTreeMap::new());
-    checked(combine(time, zone), rows, Type::Timestamp, |row| {
+fn moved_in(args: &Arguments<'_>, f: impl Fn(&TimeZone, i64, i64) -> Option<(i64, i64)>) -> Column {
+    let ([time, zone], zones) = (args.take(), RefCell::new(BTreeMap::new()));
+    checked(combine(time, zone), args.rows, Type::Timestamp, |row| {
         let ((day, nanos), mut zones) = (instant::parts(time.narrow(row)), zones.borrow_mut());
         let zone = zones
-            .entry(texts.get(zone.span(row)))
+            .entry(args.texts.get(zone.span(row)))
             .or_insert_with_key(|name| TimeZone::get(characters(name)).ok());
         let (day, nanos) = f(zone.as_ref()?, day, nanos)?;
         instant::from_parts(day, nanos).map(i128::from)
@@ -149,19 +138,15 @@ fn moved_in(
 }
 
 /// Casts instants to texts, or texts to instants. The zone is a literal that the session has checked.
-pub(crate) fn cast_in(
-    [value, zone]: [Operand<'_>; 2],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
-    let (zone, mut text) =
-        (TimeZone::get(characters(arena.get(zone.span(0)))).unwrap_or(TimeZone::UTC), Vec::new());
+pub(crate) fn cast_in(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let ([value, zone], mut text) = (args.take(), Vec::new());
+    let zone = TimeZone::get(characters(arena.get(zone.span(0)))).unwrap_or(TimeZone::UTC);
     if value.is_text() {
         let read =
             |row| zoned::parse(arena.get(value.span(row)).trim_ascii(), &zone).map(i128::from);
-        return Ok(checked(value.states().to_vec(), rows, Type::Timestamp, read));
+        return Ok(checked(value.states().to_vec(), args.rows, Type::Timestamp, read));
     }
-    spans(&[value], rows, |row| {
+    args.spans(|row| {
         text.clear();
         zoned::write(value.narrow(row), &zone, &mut text);
         arena.push(&text).map(|()| arena.close())
@@ -195,13 +180,10 @@ pub(crate) fn difference(unit: Unit, [start, end]: [Operand<'_>; 2], rows: usize
 }
 
 /// Times as texts. The pattern is a literal that the compiler has translated.
-pub(crate) fn write(
-    [time, pattern]: [Operand<'_>; 2],
-    rows: usize,
-    arena: &mut StringArena<'_>,
-) -> Result<Column, Full> {
+pub(crate) fn write(args: &Arguments<'_>, arena: &mut StringArena<'_>) -> Built {
+    let [time, pattern] = args.take();
     let (mut text, mut failed) = (String::new(), Vec::new());
-    let mut column = spans(&[time], rows, |row| {
+    let mut column = args.spans(|row| {
         let pattern = arena.get(pattern.span(row));
         let time = START.checked_add(SignedDuration::from_nanos_i128(since_1970(time.narrow(row))));
         text.clear();
@@ -212,7 +194,7 @@ pub(crate) fn write(
         Ok(arena.close())
     })?;
     for row in failed {
-        column.states.resize(rows, VALUE);
+        column.states.resize(args.rows, VALUE);
         column.states[row] = ERROR;
     }
     Ok(column)

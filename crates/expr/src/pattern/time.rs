@@ -5,25 +5,21 @@ mod layout;
 mod read;
 mod write;
 
-use cortado_types::batch::Column;
 use cortado_types::{Type, instant};
 
 pub(crate) use self::layout::Layout;
 use self::write::TimeFields;
 use super::picture::Latest;
-use crate::arena::{Full, StringArena};
+use crate::arena::{Built, StringArena};
 use crate::arguments::Arguments;
 use crate::kernels::rowwise::value;
 
 /// The arguments are a timestamp, a pattern, and the zone in which an instant is shown.
-pub(crate) fn to_text<'a>(
-    arguments: &Arguments<'a>,
-    arena: &mut StringArena<'a>,
-) -> Result<Column, Full> {
+pub(crate) fn to_text<'a>(args: &Arguments<'a>, arena: &mut StringArena<'a>) -> Built {
     let layouts = Latest::new(Layout::parse);
-    arguments.rowwise(usize::MAX, arena, |row| {
+    args.rowwise(usize::MAX, arena, &|row| {
         let (day, nanos) = instant::parts(row.narrow(0));
-        let parts = match arguments.types[0] {
+        let parts = match args.types[0] {
             Type::Timestamp => TimeFields::in_zone(day, nanos, row.zone(2)?),
             _ => TimeFields::local(day, nanos),
         };
@@ -32,26 +28,20 @@ pub(crate) fn to_text<'a>(
 }
 
 /// The arguments are months, days, nanoseconds and a pattern.
-pub(crate) fn span_to_text<'a>(
-    arguments: &Arguments<'a>,
-    arena: &mut StringArena<'a>,
-) -> Result<Column, Full> {
+pub(crate) fn span_to_text<'a>(args: &Arguments<'a>, arena: &mut StringArena<'a>) -> Built {
     let layouts = Latest::new(Layout::parse_for_spans);
-    arguments.rowwise(usize::MAX, arena, |row| {
+    args.rowwise(usize::MAX, arena, &|row| {
         let parts = TimeFields::of_span(row.narrow(0), row.narrow(1), row.number(2));
         value(layouts.with(row.text(3), |layout| parts?.written(layout))?)
     })
 }
 
 /// Dates or instants. The arguments are a text, a pattern, and the zone of a text without an offset.
-pub(crate) fn of_text<'a>(
-    arguments: &Arguments<'a>,
-    arena: &mut StringArena<'a>,
-) -> Result<Column, Full> {
+pub(crate) fn of_text<'a>(args: &Arguments<'a>, arena: &mut StringArena<'a>) -> Built {
     let layouts = Latest::new(Layout::parse_for_reading);
-    arguments.rowwise(usize::MAX, arena, |row| {
+    args.rowwise(usize::MAX, arena, &|row| {
         let found = layouts.with(row.text(1), |layout| read::fields(layout, row.text(0)))?;
-        let time = match arguments.gives {
+        let time = match args.gives {
             Type::Date => found.clock().and(found.day()),
             _ => found.instant(row.zone(2)?),
         };

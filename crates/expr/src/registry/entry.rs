@@ -1,16 +1,15 @@
 //! What the registry says about a function.
 
 use cortado_types::Type;
-use cortado_types::batch::Column;
 use sqlparser::ast::Expr;
 
-use crate::arena::{Full, StringArena};
+use crate::arena::{Built, StringArena};
 use crate::arguments::Arguments;
 use crate::compile::{Compiled, Compiler};
 use crate::program::Op;
 use crate::signature::{ComputeRow, Param, Signature};
 
-pub(super) type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Result<Column, Full>;
+pub(super) type Compute = for<'a> fn(&Arguments<'a>, &mut StringArena<'a>) -> Built;
 /// It gets the name that the call has, and its arguments.
 type Bind = fn(&mut Compiler<'_>, &str, &[&Expr]) -> Compiled;
 
@@ -22,8 +21,6 @@ pub(crate) struct Entry {
     pub(crate) default: Option<&'static str>,
     /// Whether a kernel with this last argument has a value for every row.
     pub(crate) is_total: fn(&Op) -> bool,
-    /// Whether users write an operator or another function in its place.
-    pub(crate) is_internal: bool,
 }
 
 pub(crate) enum Form {
@@ -62,7 +59,7 @@ pub(super) const fn bound(names: &'static str, bind: Bind) -> Entry {
 }
 
 pub(super) const fn syntax(names: &'static str) -> Entry {
-    Entry { names, form: Form::Syntax, default: None, is_total: |_| true, is_internal: false }
+    Entry { names, form: Form::Syntax, default: None, is_total: |_| true }
 }
 
 impl Entry {
@@ -83,19 +80,13 @@ impl Entry {
         Self { is_total, ..self }
     }
 
-    pub(super) const fn internal(self) -> Self {
-        Self { is_internal: true, ..self }
-    }
-
     pub(super) const fn optional(self, optional: usize) -> Self {
         Self { form: Form::Rowwise(Signature { optional, ..self.signature() }), ..self }
     }
 
     pub(super) const fn variadic(self) -> Self {
-        Self {
-            form: Form::Rowwise(Signature { optional: 1, is_variadic: true, ..self.signature() }),
-            ..self
-        }
+        let signature = Signature { optional: 1, is_variadic: true, ..self.signature() };
+        Self { form: Form::Rowwise(signature), ..self }
     }
 
     /// The function sees the nulls in the arguments from this one on.

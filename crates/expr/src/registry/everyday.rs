@@ -28,47 +28,15 @@ pub(super) static ENTRIES: &[Entry] = &[
     // Numbers.
     bound("num_nulls", |c, name, args| c.null_count(name, args, true)),
     bound("num_nonnulls", |c, name, args| c.null_count(name, args, false)),
-    rowwise("num_truths", &[BOOL; 2], INT, |r| {
-        value((0..r.types().len()).map(|at| r.number(at)).sum::<i128>())
-    })
-    .variadic()
-    .internal(),
     rowwise("width_bucket", &[Number, Number, Number, INT], INT, |r| value(exact::bucket(r)?))
         .fallible(),
-    rowwise("whole_number", &[Number], INT, |r| value(exact::whole(r.numeric(0)?)?))
-        .fallible()
-        .internal(),
     rowwise("gcd", &[INT; 2], INT, |r| value(exact::gcd(r.number(0), r.number(1))?)).fallible(),
     rowwise("lcm", &[INT; 2], INT, |r| value(exact::lcm(r.number(0), r.number(1))?)).fallible(),
     rowwise("factorial", &[INT], Of(Decimal(0)), |r| value(exact::factorial(r.number(0))?))
         .fallible(),
     rowwise("trim_scale", &[Number], Of(Numeric(0)), |r| value(r.numeric(0)?)),
-    rowwise("round_by_row", &[Number, INT], Of(Numeric(0)), |r| {
-        value(r.numeric(0)?.rounded(Rounding::Nearest, i16::try_from(r.number(1)).ok()?.into())?)
-    })
-    .fallible()
-    .internal(),
-    rowwise("trunc_by_row", &[Number, INT], Of(Numeric(0)), |r| {
-        value(r.numeric(0)?.rounded(Rounding::TowardZero, i16::try_from(r.number(1)).ok()?.into())?)
-    })
-    .fallible()
-    .internal(),
-    rowwise("numeric_power", &[Number, INT], Of(Quotient(Choice::QUOTIENT_SCALE)), |r| {
-        value(r.numeric(0)?.raised(r.narrow(1))?)
-    })
-    .fallible()
-    .internal(),
-    kernel("postgres_text", &[], Text, |a, out| a.rowwise(1, out, |r| casts::compound(r, Text, 0)))
-        .internal(),
     rowwise("pg_size_pretty", &[INT], TEXT, |r| value(exact::size(r.number(0)))),
     rowwise("pi", &[], FLOAT, |_| value(pack(std::f64::consts::PI)?)),
-    // The 15 digits that each float holds.
-    kernel("reliable_digits", &[Float], Float, |a, _| {
-        Ok(a.floats(|all| {
-            format!("{all:.14e}").parse().ok().filter(|few: &f64| few.is_finite()).unwrap_or(all)
-        }))
-    })
-    .internal(),
     kernel("cbrt", &[Float], Float, |a, _| Ok(a.floats(libm::cbrt))),
     kernel("degrees", &[Float], Float, |a, _| Ok(a.floats(|angle| angle / DEGREE))).fallible(),
     kernel("radians", &[Float], Float, |a, _| Ok(a.floats(|angle| angle * DEGREE))),
@@ -103,43 +71,24 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("quote_ident", &[TEXT], TEXT, |r| value(quotes::name(r.text(0)))),
     bound("quote_literal", |c, name, args| c.quoted(exactly(name, args)?)),
     bound("quote_nullable", |c, name, args| c.quoted_or_null(exactly(name, args)?)),
-    rowwise("quote_text", &[TEXT], TEXT, |r| value(quotes::literal(r.text(0)))).internal(),
     bound("format", |c, name, args| c.format(name, args)),
-    rowwise("fill_template", &[TEXT; 2], TEXT, template::fill)
-        .variadic()
-        .nulls_from(1)
-        .fallible()
-        .internal(),
     // Regular expressions.
     bound("regexp_match", |c, name, args| c.regex_search(name, args, "match_groups", &[Flags])),
-    rowwise("match_groups", &[TEXT; 2], TEXTS, groups::first).fallible().internal(),
     bound("regexp_split_to_array", |c, name, args| {
         c.regex_search(name, args, "match_gaps", &[Flags])
     }),
-    rowwise("match_gaps", &[TEXT; 2], TEXTS, groups::split).internal(),
     bound("regexp_count", |c, name, args| {
         c.regex_search(name, args, "match_count", &[Whole(1), Flags])
     }),
-    rowwise("match_count", &[TEXT, TEXT, INT], INT, groups::how_many).fallible().internal(),
     bound("regexp_substr", |c, name, args| {
         c.regex_search(name, args, "match_part", &[Whole(1), Whole(1), Flags, Whole(0)])
     }),
-    rowwise("match_part", &[TEXT, TEXT, INT, INT, INT], TEXT, groups::part).fallible().internal(),
     bound("regexp_instr", |c, name, args| {
         c.regex_search(name, args, "match_place", &[Whole(1), Whole(1), Whole(0), Flags, Whole(0)])
     }),
-    rowwise("match_place", &[TEXT, TEXT, INT, INT, INT, INT], INT, groups::place)
-        .fallible()
-        .internal(),
-    // Patterns. The compiler checks the types, which vary.
-    kernel("number_to_char", &[], Text, number::to_text).fallible().internal(),
-    kernel("time_to_char", &[], Text, time::to_text).fallible().internal(),
-    kernel("interval_to_char", &[], Text, time::span_to_text).fallible().internal(),
+    // Patterns.
     bound("to_number", |c, name, args| c.read_number(name, exactly(name, args)?)),
-    kernel("text_to_number", &[], Numeric(0), number::of_text).fallible().internal(),
     bound("to_date", |c, name, args| c.read_time(name, exactly(name, args)?)),
-    kernel("text_to_date", &[], Date, time::of_text).fallible().internal(),
-    kernel("text_to_timestamp", &[], Timestamp, time::of_text).fallible().internal(),
     // Times.
     rowwise("make_time", &[INT, INT, FLOAT], Of(Time), |r| value(exact::time(r)?)).fallible(),
     rowwise("make_timestamp", &[INT, INT, INT, INT, INT, FLOAT], Of(LocalTimestamp), |r| {
@@ -150,8 +99,51 @@ pub(super) static ENTRIES: &[Entry] = &[
     bound("timezone", |c, name, args| {
         exactly(name, args).and_then(|[zone, time]| c.in_zone(time, zone))
     }),
+];
+
+pub(super) static INTERNAL: &[Entry] = &[
+    // Numbers.
+    rowwise("num_truths", &[BOOL; 2], INT, |r| {
+        value((0..r.types().len()).map(|at| r.number(at)).sum::<i128>())
+    })
+    .variadic(),
+    rowwise("whole_number", &[Number], INT, |r| value(exact::whole(r.numeric(0)?)?)).fallible(),
+    rowwise("round_by_row", &[Number, INT], Of(Numeric(0)), |r| {
+        value(r.numeric(0)?.rounded(Rounding::Nearest, i16::try_from(r.number(1)).ok()?.into())?)
+    })
+    .fallible(),
+    rowwise("trunc_by_row", &[Number, INT], Of(Numeric(0)), |r| {
+        value(r.numeric(0)?.rounded(Rounding::TowardZero, i16::try_from(r.number(1)).ok()?.into())?)
+    })
+    .fallible(),
+    rowwise("numeric_power", &[Number, INT], Of(Quotient(Choice::QUOTIENT_SCALE)), |r| {
+        value(r.numeric(0)?.raised(r.narrow(1))?)
+    })
+    .fallible(),
+    rowwise("postgres_text", &[Param::Item], TEXT, |r| casts::compound(r, Text, 0)),
+    // The 15 digits that each float holds.
+    kernel("reliable_digits", &[Float], Float, |a, _| {
+        Ok(a.floats(|all| {
+            format!("{all:.14e}").parse().ok().filter(|few: &f64| few.is_finite()).unwrap_or(all)
+        }))
+    }),
+    // Texts.
+    rowwise("quote_text", &[TEXT], TEXT, |r| value(quotes::literal(r.text(0)))),
+    rowwise("fill_template", &[TEXT; 2], TEXT, template::fill).variadic().nulls_from(1).fallible(),
+    // Regular expressions.
+    rowwise("match_groups", &[TEXT; 2], TEXTS, groups::first).fallible(),
+    rowwise("match_gaps", &[TEXT; 2], TEXTS, groups::split),
+    rowwise("match_count", &[TEXT, TEXT, INT], INT, groups::how_many).fallible(),
+    rowwise("match_part", &[TEXT, TEXT, INT, INT, INT], TEXT, groups::part).fallible(),
+    rowwise("match_place", &[TEXT, TEXT, INT, INT, INT, INT], INT, groups::place).fallible(),
+    // Patterns. The compiler checks the types, which vary.
+    kernel("number_to_char", &[], Text, number::to_text).fallible(),
+    kernel("time_to_char", &[], Text, time::to_text).fallible(),
+    kernel("interval_to_char", &[], Text, time::span_to_text).fallible(),
+    kernel("text_to_number", &[], Numeric(0), number::of_text).fallible(),
+    kernel("text_to_date", &[], Date, time::of_text).fallible(),
+    kernel("text_to_timestamp", &[], Timestamp, time::of_text).fallible(),
     // The arguments of aggregates.
-    kernel("list_entry", &[], Text, |a, out| a.rowwise(0, out, packed::entry)).internal(),
-    kernel("float_pair", &[Float; 2], Uuid, |a, out| a.rowwise(2, out, |r| value(packed::pair(r))))
-        .internal(),
+    rowwise("list_entry", &[], TEXT, packed::entry).nulls_from(0),
+    rowwise("float_pair", &[FLOAT; 2], Of(Uuid), |r| value(packed::pair(r))),
 ];

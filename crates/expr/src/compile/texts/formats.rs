@@ -6,7 +6,7 @@ use sqlparser::ast::Expr;
 
 use crate::call::{exactly, optional};
 use crate::compile::{Compiled, Compiler};
-use crate::error::CompileError;
+use crate::error::{CompileError, inapplicable};
 use crate::kernels::texts::template;
 use crate::pattern::{number, time};
 use crate::program::{NodeId, Op};
@@ -37,12 +37,7 @@ impl Compiler<'_> {
                 [zero, zero, value]
             }
             Type::Interval => self.parts_of_interval(value),
-            ty => {
-                return Err(format!(
-                    "'{name}' can't be applied to {ty:#}; expected a number or a time"
-                )
-                .into());
-            }
+            ty => return inapplicable(name, ty, "a number or a time"),
         };
         let pattern = self.pattern(name, pattern, time::Layout::parse_for_spans)?;
         Ok(self.kernel("interval_to_char", &[months, days, nanos, pattern]))
@@ -146,6 +141,6 @@ impl Compiler<'_> {
     /// Compiles `quote_nullable(x)`.
     pub(crate) fn quoted_or_null(&mut self, value: [&Expr; 1]) -> Compiled {
         let (quoted, null) = (self.quoted(value)?, self.text_literal("NULL"));
-        Ok(self.node(Op::Coalesce(quoted, null), Type::Text, &[quoted, null], false))
+        Ok(self.node(Op::Coalesce(quoted, null), Type::Text, false))
     }
 }

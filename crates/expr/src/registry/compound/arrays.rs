@@ -1,10 +1,10 @@
 //! The functions of arrays.
 
-use cortado_types::{Type, array};
+use cortado_types::array;
 
 use crate::kernels::arrays;
 use crate::kernels::rowwise::{or_null, value};
-use crate::registry::entry::{Entry, kernel, rowwise};
+use crate::registry::entry::{Entry, rowwise};
 use crate::signature::Param::{Array, Item, Zone};
 use crate::signature::{BOOL, INT, INTS, TEXT, TEXTS};
 
@@ -49,34 +49,23 @@ pub(super) static ENTRIES: &[Entry] = &[
         value(array::of(arrays::identifiers(r.text(0))?.into_iter().map(Some)))
     })
     .fallible(),
-    rowwise("array_of", &[Item], Array, |r| value(array::of(r.cells(0))))
-        .variadic()
-        .nulls_from(0)
-        .internal(),
+];
+
+pub(super) static INTERNAL: &[Entry] = &[
+    rowwise("array_of", &[Item], Array, |r| value(array::of(r.cells(0)))).variadic().nulls_from(0),
     rowwise("array_item", &[Array, INT], Item, |r| {
         or_null(usize::try_from(r.number(1) - 1).ok().and_then(|at| r.items(0).nth(at)?))
-    })
-    .internal(),
-    rowwise("array_slice", &[Array, INT, INT], Array, arrays::slice).internal(),
+    }),
+    rowwise("array_slice", &[Array, INT, INT], Array, arrays::slice),
     rowwise("array_places", &[Array, INT], INTS, |r| {
         value(array::of((1..=arrays::length(r).unwrap_or(0)).map(Some)))
-    })
-    .internal(),
+    }),
     rowwise("vector_places", &[Array, INT], INTS, |r| {
         value(array::of((0..arrays::length(r).unwrap_or(0)).map(Some)))
-    })
-    .internal(),
-    rowwise("array_any", &[Array, Item, INT], BOOL, arrays::any).nulls_from(1).internal(),
-    rowwise("array_has_all", &[Array, Array], BOOL, |r| value(!arrays::shared(r).contains(&false)))
-        .internal(),
-    rowwise("array_has_any", &[Array, Array], BOOL, |r| value(arrays::shared(r).contains(&true)))
-        .internal(),
-    kernel("row_key", &[], Type::Text, |a, out| {
-        a.rowwise(0, out, |r| value(array::of(r.cells(0))))
-    })
-    .internal(),
-    kernel("comparison_key", &[], Type::Text, |a, out| {
-        a.rowwise(1, out, |r| value(r.types()[0].key(r.cell(0)?)))
-    })
-    .internal(),
+    }),
+    rowwise("array_any", &[Array, Item, INT], BOOL, arrays::any).nulls_from(1),
+    rowwise("array_has_all", &[Array, Array], BOOL, |r| value(!arrays::shared(r).contains(&false))),
+    rowwise("array_has_any", &[Array, Array], BOOL, |r| value(arrays::shared(r).contains(&true))),
+    rowwise("row_key", &[Item], TEXT, |r| value(array::of(r.cells(0)))).variadic().nulls_from(0),
+    rowwise("comparison_key", &[Item], TEXT, |r| value(r.types()[0].key(r.cell(0)?))),
 ];

@@ -6,6 +6,7 @@ use cortado_types::interval::Interval;
 use cortado_types::{Element, Item, Type, array, postgres};
 
 use crate::call::{exactly, optional};
+use crate::kernels::arrays::identifiers;
 use crate::kernels::rowwise::{or_null, value};
 use crate::registry::entry::{Entry, bound, rowwise};
 use crate::signature::Param::{self, Of};
@@ -86,15 +87,13 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("pg_relation_is_publishable pg_is_other_temp_schema", &[INT], BOOL, |_| value(false)),
     rowwise("pg_is_in_recovery", &[], BOOL, |_| value(false)),
     bound("current_schemas", |c, name, args| c.current_schemas(name, exactly(name, args)?)),
-    rowwise("type_oid", &[TEXT], INT, |r| or_null(postgres::oid_named(r.text(0)).map(i64::from)))
-        .internal(),
+];
+
+pub(super) static INTERNAL: &[Entry] = &[
+    rowwise("type_oid", &[TEXT], INT, |r| or_null(postgres::oid_named(r.text(0)).map(i64::from))),
     rowwise("name_key", &[TEXT], TEXT, |r| {
-        or_null(
-            crate::kernels::arrays::identifiers(r.text(0))
-                .map(|parts| parts.join(".").to_lowercase()),
-        )
-    })
-    .internal(),
+        or_null(identifiers(r.text(0)).map(|parts| parts.join(".").to_lowercase()))
+    }),
     rowwise("named_oid", &[INT, TEXT], Of(Type::NamedOid), |r| {
         let name = r.cell(1).map_or_else(
             || if r.number(0) == 0 { "-".into() } else { r.number(0).to_string().into() },
@@ -102,8 +101,7 @@ pub(super) static ENTRIES: &[Entry] = &[
         );
         value(postgres::named_oid(r.number(0), name.bytes()))
     })
-    .nulls_from(1)
-    .internal(),
+    .nulls_from(1),
     rowwise("named_types", &[INTS], Of(Type::Array(Element::NamedOid)), |r| {
         let named =
             |oid| postgres::named_oid(oid, postgres::format_type(oid as u32, -1).as_bytes());
@@ -111,22 +109,14 @@ pub(super) static ENTRIES: &[Entry] = &[
             r.items(0)
                 .map(|item| if let Item::Number(oid) = item? { Some(named(oid)) } else { None }),
         ))
-    })
-    .internal(),
-    rowwise("row_place", &[INT], Of(Type::NamedOid), |r| value(postgres::row_place(r.number(0))))
-        .internal(),
-    rowwise("vector_place", &[INT], INT, |r| value(r.narrow(0).saturating_add(1))).internal(),
+    }),
+    rowwise("row_place", &[INT], Of(Type::NamedOid), |r| value(postgres::row_place(r.number(0)))),
+    rowwise("vector_place", &[INT], INT, |r| value(r.narrow(0).saturating_add(1))),
     rowwise("name_item", &[TEXT, INT], TEXT, |r| {
-        or_null(
-            usize::try_from(r.number(1) - 1)
-                .ok()
-                .and_then(|at| r.text(0).chars().nth(at))
-                .map(String::from),
-        )
-    })
-    .internal(),
-    rowwise("column_key", &[INT, TEXT], TEXT, |r| value(format!("{} {}", r.number(0), r.text(1))))
-        .internal(),
+        let at = usize::try_from(r.number(1) - 1).ok();
+        or_null(at.and_then(|at| r.text(0).chars().nth(at)).map(String::from))
+    }),
+    rowwise("column_key", &[INT, TEXT], TEXT, |r| value(format!("{} {}", r.number(0), r.text(1)))),
     rowwise("owners_acl", &[TEXT, TEXT], TEXTS, |r| {
         let letters = match r.text(0) {
             "r" => "arwdDxt",
@@ -135,54 +125,43 @@ pub(super) static ENTRIES: &[Entry] = &[
             _ => "U",
         };
         value(array::of([Some(postgres::acl_item(r.text(1), letters, r.text(1)))]))
-    })
-    .internal(),
-    rowwise("option_names", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 0))).internal(),
-    rowwise("option_values", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 1))).internal(),
-    rowwise("without_blanks", &[TEXT], TEXT, |r| value(r.text(0).trim_end_matches(' '))).internal(),
+    }),
+    rowwise("option_names", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 0))),
+    rowwise("option_values", &[TEXTS], TEXTS, |r| value(option_parts(r.items(0), 1))),
+    rowwise("without_blanks", &[TEXT], TEXT, |r| value(r.text(0).trim_end_matches(' '))),
     rowwise("rounded_interval", &[Of(Type::Interval), INT], Of(Type::Interval), |r| {
         let (whole, unit) = (Interval::decode(r.bytes(0))?, 10_i128.pow(9 - r.number(1) as u32));
         let nanos = (whole.nanos + whole.nanos.signum() * unit / 2) / unit * unit;
         value(Interval { nanos, ..whole }.encode()?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("index_column", &[TEXT, INT], TEXT, |r| {
         let Ok(at) = usize::try_from(r.number(1) - 1) else { return value(r.text(0)) };
-        let (columns, mut is_quoted) = (
-            r.text(0)
-                .split_once(" USING ")
-                .and_then(|(_, all)| all.split_once(" (")?.1.strip_suffix(')')),
-            false,
-        );
+        let (using, mut is_quoted) = (r.text(0).split_once(" USING "), false);
+        let columns = using.and_then(|(_, all)| all.split_once(" (")?.1.strip_suffix(')'));
         let is_between = |c| {
             is_quoted ^= c == '"';
             c == ',' && !is_quoted
         };
         or_null(columns.map(|all| all.split(is_between).nth(at).unwrap_or_default().trim()))
-    })
-    .internal(),
+    }),
     rowwise("placed_items", &[INTS], Of(Type::Array(Element::PlacedItem)), |r| {
         let placed = |(item, at): (_, i128)| {
             if let Some(Item::Number(own)) = item { Some(own << 32 | at) } else { None }
         };
         value(array::of(r.items(0).zip(1..).map(placed)))
-    })
-    .internal(),
-    rowwise("field_x", &[Of(Type::PlacedItem)], INT, |r| value(r.number(0) >> 32)).internal(),
-    rowwise("field_n", &[Of(Type::PlacedItem)], INT, |r| value(i64::from(r.number(0) as u32)))
-        .internal(),
+    }),
+    rowwise("field_x", &[Of(Type::PlacedItem)], INT, |r| value(r.number(0) >> 32)),
+    rowwise("field_n", &[Of(Type::PlacedItem)], INT, |r| value(i64::from(r.number(0) as u32))),
     // Its columns have flags.
-    rowwise("int8and", &[INT, INT], INT, |r| value(r.number(0) & r.number(1))).internal(),
-    rowwise("int8or", &[INT, INT], INT, |r| value(r.number(0) | r.number(1))).internal(),
+    rowwise("int8and", &[INT, INT], INT, |r| value(r.number(0) & r.number(1))),
+    rowwise("int8or", &[INT, INT], INT, |r| value(r.number(0) | r.number(1))),
     rowwise("int8shr", &[INT, INT], INT, |r| {
         value(r.narrow(0).checked_shr(r.number(1).try_into().ok()?)?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("int8shl", &[INT, INT], INT, |r| {
         value(r.narrow(0).checked_shl(r.number(1).try_into().ok()?)?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
 ];

@@ -43,10 +43,8 @@ pub(super) static ENTRIES: &[Entry] = &[
     })
     .variadic(),
     rowwise("jsonb_set", &[JSON, TEXTS, JSON, BOOL], JSON, |r| {
-        json::edited(
-            r,
-            Edit::Set { new: r.json(2)?, creates: r.cell(3).is_none() || r.number(3) != 0 },
-        )
+        let creates = r.cell(3).is_none() || r.number(3) != 0;
+        json::edited(r, Edit::Set { new: r.json(2)?, creates })
     })
     .optional(1)
     .fallible(),
@@ -68,82 +66,66 @@ pub(super) static ENTRIES: &[Entry] = &[
     rowwise("jsonb_exists_all", &[JSON, TEXTS], BOOL, |r| {
         value(json::names(r.json(0)?).is_superset(&r.items(1).flatten().collect()))
     }),
+];
+
+pub(super) static INTERNAL: &[Entry] = &[
     // Operators.
-    rowwise("jsonb_object_field", &[JSON, TEXT], JSON, |r| found(r.stored(0)?.member(r.bytes(1))))
-        .internal(),
+    rowwise("jsonb_object_field", &[JSON, TEXT], JSON, |r| found(r.stored(0)?.member(r.bytes(1)))),
     rowwise("jsonb_object_field_text", &[JSON, TEXT], TEXT, |r| {
         found_text(r.stored(0)?.member(r.bytes(1)))
-    })
-    .internal(),
+    }),
     rowwise("jsonb_array_element", &[JSON, INT], JSON, |r| {
         found(json::item(r.stored(0)?, r.number(1)))
-    })
-    .internal(),
+    }),
     rowwise("jsonb_array_element_text", &[JSON, INT], TEXT, |r| {
         found_text(json::item(r.stored(0)?, r.number(1)))
-    })
-    .internal(),
-    rowwise("jsonb_at_path", &[JSON, TEXTS], JSON, |r| found(at_path(r.stored(0)?, r.items(1))))
-        .internal(),
+    }),
+    rowwise("jsonb_at_path", &[JSON, TEXTS], JSON, |r| found(at_path(r.stored(0)?, r.items(1)))),
     rowwise("jsonb_at_path_text", &[JSON, TEXTS], TEXT, |r| {
         found_text(at_path(r.stored(0)?, r.items(1)))
-    })
-    .internal(),
+    }),
     rowwise("jsonb_contains", &[JSON, JSON], BOOL, |r| {
         value(json::contains(&r.json(0)?, r.json(1)?)?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_concat", &[JSON, JSON], JSON, |r| {
         value(json::concatenated(r.json(0)?, r.json(1)?).encode()?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_delete", &[JSON, TEXT], JSON, |r| {
         json::without(r.json(0)?, [r.bytes(1).into()])
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_delete_all", &[JSON, TEXTS], JSON, |r| {
         json::without(r.json(0)?, r.items(1).flatten())
     })
-    .fallible()
-    .internal(),
-    rowwise("jsonb_delete_item", &[JSON, INT], JSON, |r| json::edited(r, Edit::Delete))
-        .fallible()
-        .internal(),
+    .fallible(),
+    rowwise("jsonb_delete_item", &[JSON, INT], JSON, |r| json::edited(r, Edit::Delete)).fallible(),
     rowwise("jsonb_delete_path", &[JSON, TEXTS], JSON, |r| json::edited(r, Edit::Delete))
-        .fallible()
-        .internal(),
+        .fallible(),
     // For aggregates, and for the functions that give rows.
     rowwise("jsonb_object_of", &[AsJson, AsJson], JSON, |r| {
         json::object(json::items(r, 0)?, json::items(r, 1)?)
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_items", &[JSON], JSONS, |r| {
         value(array::of(json::items(r, 0)?.iter().map(Json::encode)))
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_items_text", &[JSON], TEXTS, |r| {
         value(array::of(json::items(r, 0)?.into_iter().map(Json::into_text)))
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_keys", &[JSON], TEXTS, |r| {
         value(array::of(json::members(r)?.into_keys().map(|key| Some(key.0))))
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_values", &[JSON], JSONS, |r| {
         value(array::of(json::members(r)?.values().map(Json::encode)))
     })
-    .fallible()
-    .internal(),
+    .fallible(),
     rowwise("jsonb_values_text", &[JSON], TEXTS, |r| {
         value(array::of(json::members(r)?.into_values().map(Json::into_text)))
     })
-    .fallible()
-    .internal(),
+    .fallible(),
 ];
