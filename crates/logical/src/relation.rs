@@ -233,11 +233,7 @@ impl Relation {
 
     /// Its rows for which the conditions hold.
     pub fn filter(self, conditions: Vec<NodeId>) -> Self {
-        if conditions.is_empty() {
-            self
-        } else {
-            Self::Filter { input: Box::new(self), conditions }
-        }
+        if conditions.is_empty() { self } else { Self::Filter { input: self.into(), conditions } }
     }
 
     pub fn project(self, columns: Vec<(ColumnId, NodeId)>) -> Self {

@@ -31,6 +31,11 @@ impl Scalars {
         self.columns.len() - 1
     }
 
+    /// Adds a column with the name and the type of another.
+    pub fn twin(&mut self, column: ColumnId) -> ColumnId {
+        self.declare(self.name(column).to_owned(), self.column_type(column))
+    }
+
     /// The same with literals in the place of its parameters. It can only be read.
     pub fn with_values(&self, parameters: &Parameters) -> Self {
         Self {
@@ -106,6 +111,15 @@ impl Scalars {
         self.program.apply(op, Type::Bool)
     }
 
+    pub fn integer(&mut self, number: i128) -> NodeId {
+        self.program.apply(Op::Number(number), Type::Int)
+    }
+
+    pub fn is_not_null(&mut self, node: NodeId) -> NodeId {
+        let is_null = self.logic(Op::IsNull(node));
+        self.logic(Op::Not(is_null))
+    }
+
     /// The value where the condition holds, and null elsewhere.
     pub fn only_if(&mut self, condition: NodeId, value: NodeId) -> NodeId {
         let ty = self.ty(value);
@@ -124,8 +138,8 @@ impl Scalars {
             if aggregate.kind.rule().outcome != Outcome::Count {
                 return (id, self.read(id));
             }
-            *column = self.declare(self.name(id).to_owned(), self.column_type(id));
-            let (count, zero) = (self.read(*column), self.program.apply(Op::Number(0), Type::Int));
+            *column = self.twin(id);
+            let (count, zero) = (self.read(*column), self.integer(0));
             (id, self.program.apply(Op::Coalesce(count, zero), Type::Int))
         };
         aggregates.iter_mut().map(above).collect()

@@ -94,13 +94,8 @@ pub fn key_of(columns: &[StoredColumn]) -> Vec<usize> {
 impl StoredColumn {
     /// A column of which only the name and the type are known.
     pub fn new(name: impl Into<String>, ty: Type) -> Self {
-        Self {
-            name: name.into(),
-            ty,
-            range: None,
-            declared: None,
-            constraints: Constraints::default(),
-        }
+        let constraints = Constraints::default();
+        Self { name: name.into(), ty, range: None, declared: None, constraints }
     }
 
     /// Whether `ALTER TABLE` has dropped it.
@@ -179,15 +174,8 @@ pub struct Fit {
 impl From<&Part> for Load {
     fn from(part: &Part) -> Self {
         let Part { id, slots, blocks, rows, bytes, hash, width, first_row } = *part;
-        Self {
-            job: id,
-            slots,
-            batches: blocks,
-            rows,
-            bytes,
-            hash,
-            fit: Some(Fit { width, first_row }),
-        }
+        let fit = Some(Fit { width, first_row });
+        Self { job: id, slots, batches: blocks, rows, bytes, hash, fit }
     }
 }
 

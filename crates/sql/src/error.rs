@@ -1,5 +1,6 @@
 //! What is wrong with a statement, and where.
 
+use cortado_expr::fuel::Stopped;
 use cortado_types::SqlState;
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Location;
@@ -51,12 +52,13 @@ pub struct SqlError {
 impl SqlError {
     /// An error, at a place of the statement if that is known.
     pub fn new(message: impl Into<String>, place: Option<Place>) -> Self {
-        Self {
-            message: message.into(),
-            place,
-            code: SqlState::INVALID_STATEMENT,
-            unknown_column: None,
-        }
+        let code = SqlState::INVALID_STATEMENT;
+        Self { message: message.into(), place, code, unknown_column: None }
+    }
+
+    /// An error with a code, at a place that the parser gives.
+    pub(crate) fn at(code: SqlState, message: impl Into<String>, at: Location) -> Self {
+        Self::new(message, Place::of(at)).coded(code)
     }
 
     /// The same error with this code.
@@ -77,6 +79,12 @@ impl SqlError {
             (before.saturating_sub(QUOTED), |c: char| if c.is_control() { ' ' } else { c });
         let quoted: String = line.chars().skip(skipped).take(2 * QUOTED).map(blank).collect();
         format!("{self}\n  {quoted}\n  {}^", " ".repeat(before - skipped))
+    }
+}
+
+impl From<Stopped> for SqlError {
+    fn from(stopped: Stopped) -> Self {
+        Self::new(stopped.to_string(), None)
     }
 }
 

@@ -183,7 +183,7 @@ impl Block<'_, '_> {
             }
         };
         match is_bigint {
-            true => self.binder.converted(reduced, Type::Int).map_err(|why| wrong(why, call.at)),
+            true => self.binder.converted_at(reduced, Type::Int, call.at),
             false => Ok(reduced),
         }
     }
@@ -261,7 +261,7 @@ impl Block<'_, '_> {
         let equals = Over { partition: vec![value], order: Vec::new(), frame: Frame::WHOLE };
         let number = self.below(WindowFunction::RowNumber, equals, over);
         let one = self.binder.constant(1, Type::Int);
-        let is_first = self.binder.plan.scalars.logic(Op::Compare(Comparison::Equal, number, one));
+        let is_first = self.binder.logic(Op::Compare(Comparison::Equal, number, one));
         self.binder.plan.scalars.only_if(is_first, value)
     }
 

@@ -1,7 +1,8 @@
 //! Converts a value for the column of a table. A declared scale rounds, and any other gives way.
 
-use cortado_expr::CompileError;
-use cortado_expr::{Comparison, Compiled, Correction, Declared, Function, NodeId, Op};
+use cortado_expr::{
+    Comparison, CompileError, Compiled, Correction, Declared, Function, NodeId, Op,
+};
 use cortado_logical::{Misfit, StoredColumn};
 use cortado_types::Type;
 use cortado_types::decimal::MAX_DIGITS;
@@ -34,17 +35,10 @@ impl Binder<'_> {
         };
         Ok(match (declared, to.shown_scale()) {
             (Declared::Length(most) | Declared::Padded(most), _) => {
-                let (length, most) = (
-                    self.compiler().kernel("length", &[value]),
-                    self.constant(most.into(), Type::Int),
-                );
-                (
-                    value,
-                    Some((
-                        Misfit::TooLong,
-                        self.compiler().compare(Comparison::Greater, length, most)?,
-                    )),
-                )
+                let length = self.compiler().kernel("length", &[value]);
+                let most = self.constant(most.into(), Type::Int);
+                let is_longer = self.compiler().compare(Comparison::Greater, length, most)?;
+                (value, Some((Misfit::TooLong, is_longer)))
             }
             (Declared::Nothing, None) if to == Type::Date && from.is_timestamp() => {
                 (value, Some((Misfit::LostTime, self.changes(node, to)?)))
@@ -74,8 +68,8 @@ impl Binder<'_> {
     fn changes(&mut self, node: NodeId, ty: Type) -> Compiled {
         let there = self.compiler().convert_within(node, ty, MAX_DIGITS, true)?;
         let back = self.converted(there, self.ty(node))?;
-        let is_same = self.plan.scalars.logic(Op::Call(Function::Same, [node, back].into()));
-        Ok(self.negated_if(true, is_same))
+        let is_same = self.logic(Op::Call(Function::Same, [node, back].into()));
+        Ok(self.logic(Op::Not(is_same)))
     }
 }
 

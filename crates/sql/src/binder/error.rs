@@ -8,7 +8,7 @@ use cortado_types::SqlState;
 use sqlparser::ast::Expr;
 use sqlparser::tokenizer::Span;
 
-use crate::{Place, SqlError, Unprepared};
+use crate::{SqlError, Unprepared};
 
 /// Most names that a message lists.
 const LISTED: usize = 20;
@@ -20,12 +20,17 @@ pub(super) fn wrong(message: impl ToString, at: Span) -> Unprepared {
 }
 
 pub(super) fn coded(code: SqlState, message: impl ToString, at: Span) -> Unprepared {
-    SqlError::new(message.to_string(), Place::of(at.start)).coded(code).into()
+    SqlError::at(code, message.to_string(), at.start).into()
 }
 
 /// Values have types that do not fit each other, or their place.
 pub(super) fn mismatch(message: impl ToString, at: Span) -> Unprepared {
     coded(SqlState::TYPE_MISMATCH, message, at)
+}
+
+pub(super) fn duplicate(column: &str, at: Span) -> Unprepared {
+    let message = format!("two columns are named '{column}'; rename one with AS");
+    coded(SqlState::DUPLICATE_COLUMN, message, at)
 }
 
 /// The code for an expression that can't be compiled, although all its parts can.
@@ -65,7 +70,7 @@ pub(super) fn unknown(kind: &str, name: &str, known: &[&str], at: Span) -> Unpre
         "table" => SqlState::UNDEFINED_TABLE,
         _ => SqlState::UNDEFINED_OBJECT,
     };
-    let error = SqlError::new(format!("unknown {kind} '{name}'{hint}"), Place::of(at.start));
+    let error = SqlError::at(code, format!("unknown {kind} '{name}'{hint}"), at.start);
     let unknown_column = (code == SqlState::UNDEFINED_COLUMN).then(|| name.into());
-    SqlError { code, unknown_column, ..error }.into()
+    SqlError { unknown_column, ..error }.into()
 }

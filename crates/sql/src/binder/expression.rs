@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use cortado_expr::CompileError;
-use cortado_expr::{Compiler, Correction, Names, NodeId, Op, Program, fuel};
+use cortado_expr::{CompileError, Compiler, Correction, Names, NodeId, Op, Program, fuel};
 use cortado_logical::{ColumnId, SortKey};
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{
@@ -117,6 +116,11 @@ impl<'b, 'c> Block<'b, 'c> {
         }
     }
 
+    /// What its expressions can name.
+    pub(super) const fn env(&self) -> Env<'b> {
+        Env::Tables(self.scope, self.outer)
+    }
+
     pub(super) fn value(&mut self, expr: &Expr) -> Binding<NodeId> {
         self.compile(|compiler| compiler.expression(expr))
     }
@@ -198,13 +202,12 @@ impl<'b, 'c> Block<'b, 'c> {
 
     /// A column of this query, or else one of a query around it, or else an alias.
     fn column(&mut self, table: Option<&Ident>, name: &Ident) -> Binding<NodeId> {
-        let env = Env::Tables(self.scope, self.outer);
-        let entries = || env.scopes().flat_map(|scope| &scope.0);
+        let env = self.env();
         let table =
-            table.map(|table| self.binder.folded(table, entries().map(|entry| &entry.table)));
+            table.map(|table| self.binder.folded(table, env.entries().map(|entry| &entry.table)));
         let table = table.as_ref();
         let named = || {
-            entries().filter(|entry| {
+            env.entries().filter(|entry| {
                 table.is_none_or(|table| table.value.eq_ignore_ascii_case(&entry.table))
             })
         };
@@ -268,15 +271,12 @@ impl<'b, 'c> Block<'b, 'c> {
         let ([_, table, name], Some(schema)) = (parts, self.binder.schema(&parts[0])) else {
             return Ok(None);
         };
-        let env = Env::Tables(self.scope, self.outer);
-        let table = &self
-            .binder
-            .folded(table, env.scopes().flat_map(|scope| &scope.0).map(|entry| &entry.table));
+        let env = self.env();
+        let table = &self.binder.folded(table, env.entries().map(|entry| &entry.table));
         let scopes = self.binder.scopes_of(&schema, table, env)?;
         let Some(first) = scopes.first() else { return Ok(None) };
-        let name = &self
-            .binder
-            .folded(name, scopes.iter().flat_map(|scope| &scope.0).map(|entry| &entry.name));
+        let names = scopes.iter().flat_map(|scope| &scope.0).map(|entry| &entry.name);
+        let name = &self.binder.folded(name, names);
         let found = scopes.iter().find_map(|scope| scope.find(Some(table), name).transpose());
         let column = found.unwrap_or_else(|| first.get(Some(table), name))?;
         Ok(Some(self.read(Read { column, at: table.span })))
@@ -284,10 +284,7 @@ impl<'b, 'c> Block<'b, 'c> {
 
     /// Whether a column or an alias has this name.
     fn has_name(&self, name: &str) -> bool {
-        let columns = Env::Tables(self.scope, self.outer)
-            .scopes()
-            .flat_map(|scope| &scope.0)
-            .map(|entry| &entry.name);
+        let columns = self.env().entries().map(|entry| &entry.name);
         columns
             .chain(self.aliases.iter().map(|(alias, _)| &alias.value))
             .any(|own| own.eq_ignore_ascii_case(name))
@@ -310,8 +307,7 @@ impl<'b, 'c> Block<'b, 'c> {
                 else {
                     return Ok(None);
                 };
-                let (env, name) =
-                    (Env::Tables(self.scope, self.outer), Ident::with_span(last.span, name));
+                let (env, name) = (self.env(), Ident::with_span(last.span, name));
                 let is_operator = env.find(table.last(), last)?.is_none()
                     && env.find(table.last(), &name)?.is_some();
                 let left = if table.is_empty() {
@@ -351,12 +347,10 @@ impl<'b, 'c> Block<'b, 'c> {
                 if function.args == FunctionArguments::None
                     && self.has_name(&function.name.to_string()) =>
             {
-                return Err(wrong(
-                    format!(
-                        "'{function}' is a function and a column; write the column in double quotes"
-                    ),
-                    expr.span(),
-                ));
+                let message = format!(
+                    "'{function}' is a function and a column; write the column in double quotes"
+                );
+                return Err(wrong(message, expr.span()));
             }
             Expr::Function(function) => return self.call(function),
             Expr::GroupingSets(_) => "GROUPING SETS",

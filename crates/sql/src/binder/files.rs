@@ -14,14 +14,24 @@ use crate::Unprepared;
 impl Binder<'_> {
     /// The rows of a file, with the names and types of a view's columns.
     pub(super) fn view_in_file(&mut self, view: &ViewTable, file: &Ident) -> Binding<Source> {
-        let (Source { relation, scope, .. }, mut values) = (self.files(file)?, Vec::new());
-        for (entry, column) in scope.0.iter().zip(&view.columns) {
+        let source = self.files(file)?;
+        let columns = view.columns.iter().map(|column| (column.name.clone(), Some(column.ty)));
+        self.retyped(source, columns.collect(), file)
+    }
+
+    /// The rows with these names, and with the types that are given.
+    fn retyped(
+        &mut self,
+        Source { relation, scope, .. }: Source,
+        columns: Vec<(String, Option<Type>)>,
+        file: &Ident,
+    ) -> Binding<Source> {
+        let mut values = Vec::new();
+        for (entry, (name, ty)) in scope.0.iter().zip(columns) {
             let node = self.read(entry.id);
-            values.push((
-                column.name.clone(),
-                self.under(Settings::default(), |this| this.converted(node, column.ty))
-                    .map_err(|why| wrong(why, file.span))?,
-            ));
+            let typed =
+                |ty| self.under(Settings::default(), |this| this.converted_at(node, ty, file.span));
+            values.push((name, ty.map_or(Ok(node), typed)?));
         }
         Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))
     }
@@ -53,33 +63,14 @@ impl Binder<'_> {
         let mut stems = name.rsplit('/').filter_map(|part| part.split('.').next());
         let stem = stems.find(|stem| !stem.contains(['*', '?', '[', '{'])).unwrap_or_default();
         let source = Source::new(Relation::Files { table, columns }, scope);
-        Ok(self.with_nested(source, files, pattern)?.named(stem))
-    }
-
-    /// The rows with arrays and JSON in the place of their texts.
-    fn with_nested(
-        &mut self,
-        source: Source,
-        files: &FileTable,
-        pattern: &Ident,
-    ) -> Binding<Source> {
-        let types = Vec::from_iter(
-            files
-                .columns
-                .iter()
-                .map(|(_, described)| nested_type(described.get(FileTable::AS)?.as_str()?)),
-        );
-        if types.iter().all(Option::is_none) {
-            return Ok(source);
+        // Arrays and JSON are read as texts.
+        let nested = Vec::from_iter(files.columns.iter().map(|(name, described)| {
+            (name.clone(), described.get(FileTable::AS).and_then(|ty| nested_type(ty.as_str()?)))
+        }));
+        if nested.iter().all(|(_, ty)| ty.is_none()) {
+            return Ok(source.named(stem));
         }
-        let (Source { relation, scope, .. }, mut values) = (source, Vec::new());
-        for (entry, ty) in scope.0.iter().zip(types) {
-            let text = self.read(entry.id);
-            let typed = |ty| self.under(Settings::default(), |this| this.converted(text, ty));
-            let node = ty.map_or(Ok(text), typed).map_err(|why| wrong(why, pattern.span))?;
-            values.push((entry.name.clone(), node));
-        }
-        Ok(Source::of(self.projected(Rows::new(relation, Vec::new()), values)))
+        Ok(self.retyped(source, nested, pattern)?.named(stem))
     }
 }
 

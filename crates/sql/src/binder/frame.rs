@@ -136,9 +136,9 @@ impl Block<'_, '_> {
     /// Makes the keys comparable, and gives the bounds of `RANGE` their type: a date that is moved by hours is a timestamp.
     fn widen(&mut self, Over { order, frame, .. }: &mut Over) -> Result<(), CompileError> {
         if !matches!((frame.start, frame.end), (Bound::Value(_), _) | (_, Bound::Value(_))) {
-            order
-                .iter_mut()
-                .for_each(|key| key.column = self.binder.compiler().comparison_key(key.column));
+            for key in order {
+                key.column = self.binder.compiler().comparison_key(key.column);
+            }
             return Ok(());
         }
         let bounds = [&mut frame.start, &mut frame.end].into_iter();
@@ -147,17 +147,13 @@ impl Block<'_, '_> {
         let nodes: Vec<_> = bounds.chain(order.first_mut().map(|key| &mut key.column)).collect();
         let ty = self.binder.common_type(&nodes.iter().map(|node| **node).collect::<Vec<_>>())?;
         if ty == Type::Time {
-            return Err(
-                "RANGE with a distance is not supported over a time of day; order by x::interval"
-                    .to_owned()
-                    .into(),
-            );
+            let message =
+                "RANGE with a distance is not supported over a time of day; order by x::interval";
+            return Err(message.into());
         }
         for node in nodes {
-            *node = self
-                .binder
-                .converted(*node, ty)
-                .map(|node| self.binder.compiler().comparison_key(node))?;
+            let value = self.binder.converted(*node, ty)?;
+            *node = self.binder.compiler().comparison_key(value);
         }
         Ok(())
     }

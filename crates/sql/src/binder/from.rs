@@ -1,7 +1,6 @@
 //! Binds a `FROM` clause: files, tables, subqueries and joins.
 
-use cortado_expr::CompileError;
-use cortado_expr::{Comparison, NodeId, Op, fuel};
+use cortado_expr::{Comparison, CompileError, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, JoinKind, Relation, SortKey, Table, ViewTable};
 use cortado_types::Type;
 use sqlparser::ast::{
@@ -115,7 +114,7 @@ impl Binder<'_> {
     }
 
     fn factor(&mut self, factor: &TableFactor, env: &Env<'_>, beside: &Env<'_>) -> Binding<Source> {
-        self.check_limits(sqlparser::tokenizer::Span::empty())?;
+        self.check_limits(Span::empty())?;
         if let Some(source) = self.table_function(factor, beside)? {
             return Ok(source);
         }
@@ -184,9 +183,8 @@ impl Binder<'_> {
                     .aliased(alias.as_ref());
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                return self
-                    .derived(subquery, if *lateral { beside } else { env })?
-                    .aliased(alias.as_ref());
+                let env = if *lateral { beside } else { env };
+                return self.derived(subquery, env)?.aliased(alias.as_ref());
             }
             TableFactor::NestedJoin { table_with_joins, alias } => {
                 return self.joins(table_with_joins, env, beside)?.aliased(alias.as_ref());
@@ -236,12 +234,8 @@ impl Binder<'_> {
         let rows = self.query(query, env)?;
         if !self.nulls.is_empty() {
             let is_null = |node| *self.plan.scalars.op(node) == Op::Null;
-            self.nulls.extend(
-                rows.columns
-                    .iter()
-                    .filter(|column| column.literal.is_some_and(is_null))
-                    .map(|column| column.id),
-            );
+            let nulls = rows.columns.iter().filter(|column| column.literal.is_some_and(is_null));
+            self.nulls.extend(nulls.map(|column| column.id));
         }
         Ok(Source::of(rows))
     }
@@ -296,11 +290,8 @@ impl Binder<'_> {
         let snapshot = snapshot_of(version)
             .ok_or_else(|| wrong("expected AT (SNAPSHOT => 'name')", name.span))?;
         self.used.scans += 1;
-        self.listed(
-            name,
-            AtSnapshot { name: &key, snapshot: &catalog_key(snapshot) }.to_string(),
-            env,
-        )
+        let key = AtSnapshot { name: &key, snapshot: &catalog_key(snapshot) }.to_string();
+        self.listed(name, key, env)
     }
 
     /// What the catalog has under a key.
@@ -316,12 +307,8 @@ impl Binder<'_> {
         let found = found.or_else(|| streams.get(&key).cloned().map(Table::Stream));
         let Some(found) = found.or_else(|| views.get(&key).cloned().map(Table::View)) else {
             let queries = env.queries().map(|(query, _)| &query.alias.name.value);
-            let known: Vec<_> = queries
-                .chain(stored.keys())
-                .chain(streams.keys())
-                .chain(views.keys())
-                .map(|name| &**name)
-                .collect();
+            let known = queries.chain(stored.keys()).chain(streams.keys()).chain(views.keys());
+            let known = Vec::from_iter(known.map(String::as_str));
             return Err(match unknown("table", &name.value, &known, name.span) {
                 Unprepared::Wrong(error) => Unprepared::NeedsTable(key, error),
                 other => other,
@@ -330,9 +317,8 @@ impl Binder<'_> {
         let table = self.place_of(&found);
         self.listed_key = Some(key);
         if let Table::View(view @ ViewTable { file: Some(file), .. }) = &found {
-            return Ok(self
-                .view_in_file(view, &Ident::with_span(name.span, file))?
-                .named(&name.value));
+            let source = self.view_in_file(view, &Ident::with_span(name.span, file))?;
+            return Ok(source.named(&name.value));
         }
         let copy = if let Table::View(view) = &found { view.copy.as_ref() } else { None };
         let (table, found) = match copy.and_then(|key| stored.get(key)).cloned().map(Table::Stored)
@@ -396,11 +382,8 @@ impl Binder<'_> {
         if !kind.has_pairs() {
             scope = left.scope;
         }
-        let (kept, other) = if is_swapped {
-            (right.relation, left.relation)
-        } else {
-            (left.relation, right.relation)
-        };
+        let (kept, other) = (left.relation, right.relation);
+        let (kept, other) = if is_swapped { (other, kept) } else { (kept, other) };
         let mut relation = Joined { kind, right: other, conditions, reads }.onto(kept);
         if let Some(above) = above {
             relation = above.apply(relation);

@@ -226,10 +226,7 @@ impl Groups<'_> {
         let at =
             reads.iter().find(|read| read.column == column).map_or(Span::empty(), |read| read.at);
         let name = self.scalars.name(column);
-        Err(coded(
-            SqlState::GROUPING,
-            format!("column '{name}' must be in GROUP BY, or inside an aggregate"),
-            at,
-        ))
+        let message = format!("column '{name}' must be in GROUP BY, or inside an aggregate");
+        Err(coded(SqlState::GROUPING, message, at))
     }
 }

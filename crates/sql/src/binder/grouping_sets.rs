@@ -117,5 +117,5 @@ impl GroupingSets {
 }
 
 fn constant(scalars: &mut Scalars, number: usize) -> NodeId {
-    scalars.program.apply(Op::Number(number as i128), Type::Int)
+    scalars.integer(number as i128)
 }

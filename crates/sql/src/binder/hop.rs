@@ -3,7 +3,7 @@
 //! The windows are `size / slide` grids of tumbling windows whose origins are one slide apart. So the rows are joined with
 //! these origins, and `date_bin` does the rest.
 
-use cortado_expr::{BIN_ORIGIN, Op};
+use cortado_expr::BIN_ORIGIN;
 use cortado_logical::{JoinKind, Relation};
 use cortado_types::{Type, instant};
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, Ident, Spanned, TableFunctionArgs};
@@ -45,11 +45,10 @@ impl<'q> Hop<'q> {
                     parts[1].clone()
                 }
                 Expr::Identifier(name) => name.clone(),
-                Expr::Value(pattern) => Ident::with_quote_and_span(
-                    '\'',
-                    pattern.span,
-                    pattern.value.clone().into_string()?,
-                ),
+                Expr::Value(pattern) => {
+                    let text = pattern.value.clone().into_string()?;
+                    Ident::with_quote_and_span('\'', pattern.span, text)
+                }
                 _ => return None,
             };
             Some(Self { schema, table, time, slide, size })
@@ -72,10 +71,8 @@ impl Binder<'_> {
         if !is_plain
             || !matches!(self.ty(time), Type::Date | Type::Timestamp | Type::LocalTimestamp)
         {
-            return Err(wrong(
-                format!("'{}' is no timestamp or date of the table", hop.time),
-                hop.time.span(),
-            ));
+            let message = format!("'{}' is no timestamp or date of the table", hop.time);
+            return Err(wrong(message, hop.time.span()));
         }
         let mut width = |expr: &Expr| {
             let width =
@@ -97,29 +94,20 @@ impl Binder<'_> {
         }
         let origin = self.plan.scalars.declare("origin", Type::Timestamp);
         let (mut columns, read) = (self.plan.scalars.passed(rows.columns()), self.read(origin));
-        for (name, node) in ["window_start", "window_end"]
-            .into_iter()
-            .zip(self.compiler().bin_ends(size, time, read))
-        {
+        let ends = self.compiler().bin_ends(size, time, read);
+        for (name, node) in ["window_start", "window_end"].into_iter().zip(ends) {
             if !matching(&Ident::new(name), &scope.0, |entry| &entry.name).is_empty() {
-                return Err(wrong(
-                    format!("the table has a column '{name}' already; rename it in a WITH query"),
-                    hop.table.span,
-                ));
+                let message =
+                    format!("the table has a column '{name}' already; rename it in a WITH query");
+                return Err(wrong(message, hop.table.span));
             }
             let table = scope.0.first().map(|entry| entry.table.clone()).unwrap_or_default();
             let id = self.plan.scalars.declare(name, self.ty(node));
             scope.0.push(Entry { table, ..Entry::new(name, id) });
             columns.push((id, node));
         }
-        let is_null = self.plan.scalars.logic(Op::IsNull(time));
-        let rows = rows.filter(vec![self.negated_if(true, is_null)]);
-        Ok(rows
-            .join(
-                JoinKind::Inner,
-                Relation::Values { columns: vec![origin], rows: origins },
-                Vec::new(),
-            )
-            .project(columns))
+        let rows = rows.filter(vec![self.plan.scalars.is_not_null(time)]);
+        let origins = Relation::Values { columns: vec![origin], rows: origins };
+        Ok(rows.join(JoinKind::Inner, origins, Vec::new()).project(columns))
     }
 }

@@ -91,7 +91,7 @@ impl<'b> Block<'b, '_> {
                     items.push(self.item(expr, Some(alias))?);
                     self.aliases = &aliases[..=self.aliases.len()];
                 }
-                SelectItem::Wildcard(options) => items.extend(self.wildcard(None, options)?),
+                SelectItem::Wildcard(options) => items.extend(self.wildcard(None, None, options)?),
                 SelectItem::QualifiedWildcard(kind, options) => {
                     let table = match kind {
                         SelectItemQualifiedWildcardKind::ObjectName(name) => {
@@ -100,7 +100,7 @@ impl<'b> Block<'b, '_> {
                         SelectItemQualifiedWildcardKind::Expr(_) => None,
                     };
                     let (schema, table) = table.ok_or_else(|| unsupported(kind, item.span()))?;
-                    items.extend(self.wildcard_in(schema.as_ref(), Some(table), options)?);
+                    items.extend(self.wildcard(schema.as_ref(), Some(table), options)?);
                 }
                 SelectItem::ExprWithAliases { .. } => {
                     return Err(unsupported("a list of aliases", item.span()));
@@ -114,14 +114,6 @@ impl<'b> Block<'b, '_> {
     }
 
     pub(super) fn wildcard(
-        &mut self,
-        table: Option<&Ident>,
-        options: &WildcardAdditionalOptions,
-    ) -> Binding<Vec<Item<'b>>> {
-        self.wildcard_in(None, table, options)
-    }
-
-    fn wildcard_in(
         &mut self,
         schema: Option<&Schema>,
         table: Option<&Ident>,
@@ -184,14 +176,8 @@ impl<'b> Block<'b, '_> {
         let items = entries.into_iter().map(|entry| {
             self.bare.push(Read { column: entry.id, at });
             let (name, node) = (entry.name.clone(), self.binder.read(entry.id));
-            Item {
-                name,
-                expr: None,
-                node,
-                joins: Vec::new(),
-                has_calls: false,
-                has_nulls: self.binder.nulls.contains(&entry.id),
-            }
+            let has_nulls = self.binder.nulls.contains(&entry.id);
+            Item { name, node, has_nulls, ..Item::default() }
         });
         Ok(items.collect())
     }

@@ -10,7 +10,7 @@ use sqlparser::tokenizer::Span;
 
 use super::Binder;
 use super::assignment::is_assignable;
-use super::error::{Binding, coded, mismatch, refuse, unknown, wrong};
+use super::error::{Binding, coded, duplicate, mismatch, refuse, unknown, wrong};
 use super::expression::Block;
 use super::scope::{Column, Env, Rows, Scope, matching};
 use crate::Target;
@@ -31,19 +31,11 @@ impl Binder<'_> {
             .then(|| declarations_with(&self.plan, &rows.relation, &self.casts));
         let new = |Column { name, id, .. }: &Column| {
             let ty = self.plan.scalars.column_type(*id);
-            let copied = sources
-                .as_ref()
-                .and_then(|all| all.get(id))
-                .filter(|(own, _)| *own == ty)
-                .and_then(|(_, declared)| declared.filter(|own| *own != Declared::Vector));
-            StoredColumn {
-                declared: self.is_corrected().then(|| {
-                    declared(query, name, ty, &self.catalog.settings)
-                        .or(copied)
-                        .unwrap_or(Declared::Nothing)
-                }),
-                ..StoredColumn::new(name, ty)
-            }
+            let source = sources.as_ref().and_then(|all| all.get(id)).filter(|(own, _)| *own == ty);
+            let copied = source.and_then(|(_, own)| own.filter(|own| *own != Declared::Vector));
+            let declared = || declared(query, name, ty, &self.catalog.settings).or(copied);
+            let declared = self.is_corrected().then(|| declared().unwrap_or(Declared::Nothing));
+            StoredColumn { declared, ..StoredColumn::new(name, ty) }
         };
         let known = |column: &StoredColumn| StoredColumn {
             range: None,
@@ -76,10 +68,8 @@ impl Binder<'_> {
     /// A column of texts gets the digits that a quotient shows.
     fn with_shown_quotients(&mut self, rows: Rows, targets: &[&StoredColumn]) -> Binding<Rows> {
         let is_shown = |(from, to): (&Column, &&StoredColumn)| {
-            matches!(
-                (self.plan.scalars.column_type(from.id), to.ty),
-                (Type::Quotient(_), Type::Text)
-            )
+            to.ty == Type::Text
+                && matches!(self.plan.scalars.column_type(from.id), Type::Quotient(_))
         };
         let shown = Vec::from_iter(rows.columns.iter().zip(targets).map(is_shown));
         if !shown.contains(&true) {
@@ -89,7 +79,7 @@ impl Binder<'_> {
             rows.columns.iter().map(|column| (column.name.clone(), self.value_of(column))),
         );
         for ((_, node), _) in values.iter_mut().zip(shown).filter(|(_, is_shown)| *is_shown) {
-            *node = self.converted(*node, Type::Text).map_err(|why| wrong(why, Span::empty()))?;
+            *node = self.converted_at(*node, Type::Text, Span::empty())?;
         }
         Ok(self.projected(rows, values))
     }
@@ -107,21 +97,11 @@ impl Binder<'_> {
     fn check_names(&self) -> Binding<()> {
         let (mut names, at) = (BTreeSet::new(), Span::empty());
         if self.found.columns.iter().any(StoredColumn::is_dropped) {
-            return Err(wrong(
-                "the name of a column can't begin with a zero byte; rename it with AS",
-                at,
-            ));
+            let message = "the name of a column can't begin with a zero byte; rename it with AS";
+            return Err(wrong(message, at));
         }
-        if let Some(StoredColumn { name, .. }) =
-            self.found.columns.iter().find(|column| !names.insert(&column.name))
-        {
-            return Err(coded(
-                SqlState::DUPLICATE_COLUMN,
-                format!("two columns are named '{name}'; rename one with AS"),
-                at,
-            ));
-        }
-        Ok(())
+        let twice = self.found.columns.iter().find(|column| !names.insert(&column.name));
+        twice.map_or(Ok(()), |column| Err(duplicate(&column.name, at)))
     }
 
     /// The values of the table's columns, and then the checks. Only the first `assigned` columns of the rows are converted.
@@ -145,11 +125,8 @@ impl Binder<'_> {
         {}
         if places.len() != rows.columns.len() {
             let (table, wanted, found) = (&target.name, places.len(), rows.columns.len());
-            return Err(coded(
-                SqlState::SYNTAX,
-                format!("INSERT INTO {table} needs {wanted} columns, found {found}"),
-                at,
-            ));
+            let message = format!("INSERT INTO {table} needs {wanted} columns, found {found}");
+            return Err(coded(SqlState::SYNTAX, message, at));
         }
         let (mut values, mut checks) = (Vec::new(), Vec::new());
         for (place, column) in target.columns.iter().enumerate() {
@@ -164,10 +141,8 @@ impl Binder<'_> {
             };
             let from = self.ty(node);
             if !is_assignable(from, to) {
-                return Err(mismatch(
-                    format!("column '{name}' is {to:#}, but the query gives {from:#}"),
-                    at,
-                ));
+                let message = format!("column '{name}' is {to:#}, but the query gives {from:#}");
+                return Err(mismatch(message, at));
             }
             let assigned = self.assign(node, column, target.began_empty);
             let (node, check) =
@@ -190,29 +165,23 @@ impl Binder<'_> {
                 self.found.columns[at].ty = Type::Text;
             }
             let node = self.value_of(column);
-            let node = self
-                .converted(node, self.found.columns[at].ty)
-                .map_err(|why| wrong(why, Span::empty()))?;
+            let node = self.converted_at(node, self.found.columns[at].ty, Span::empty())?;
             values.push((column.name.clone(), node));
         }
         Ok(values)
     }
 
     pub(super) fn default_of(&mut self, column: &StoredColumn) -> Binding<NodeId> {
-        match &column.constraints.default {
-            Some(text) => self.under(column.constraints.settings.clone(), |this| {
-                let node = this.value_of_text(text)?;
-                let reads_zone = column.ty.is_timestamp()
-                    || matches!(column.ty, Type::Date | Type::Time)
-                    || this.ty(node) == Type::Timestamp;
-                if reads_zone {
-                    this.converted(node, column.ty).map_err(|why| wrong(why, Span::empty()))
-                } else {
-                    Ok(node)
-                }
-            }),
-            None => Ok(self.compiler().null(column.ty)),
-        }
+        let Some(text) = &column.constraints.default else {
+            return Ok(self.compiler().null(column.ty));
+        };
+        self.under(column.constraints.settings.clone(), |this| {
+            let node = this.value_of_text(text)?;
+            let reads_zone = column.ty.is_timestamp()
+                || matches!(column.ty, Type::Date | Type::Time)
+                || this.ty(node) == Type::Timestamp;
+            if reads_zone { this.converted_at(node, column.ty, Span::empty()) } else { Ok(node) }
+        })
     }
 
     /// Binds an expression that reads nothing.

@@ -1,11 +1,12 @@
 //! Builds the expressions that the binder adds, and gives values one type.
 
-use cortado_expr::CompileError;
-use cortado_expr::{Compiled, Compiler, NodeId, Op};
-use cortado_logical::ColumnId;
+use cortado_expr::{CompileError, Compiled, Compiler, NodeId, Op};
+use cortado_logical::{ColumnId, Relation, SortKey};
 use cortado_types::{Choice, Type};
+use sqlparser::tokenizer::Span;
 
 use super::Binder;
+use super::error::{Binding, wrong};
 use super::scope::{Column, Rows};
 
 impl Binder<'_> {
@@ -30,8 +31,12 @@ impl Binder<'_> {
         self.plan.scalars.program.apply(Op::Number(value), ty)
     }
 
+    pub(super) fn logic(&mut self, op: Op) -> NodeId {
+        self.plan.scalars.logic(op)
+    }
+
     pub(super) fn negated_if(&mut self, negated: bool, node: NodeId) -> NodeId {
-        if negated { self.plan.scalars.logic(Op::Not(node)) } else { node }
+        if negated { self.logic(Op::Not(node)) } else { node }
     }
 
     /// Whether it is a `NULL` or a text, which takes the type of what it meets.
@@ -55,6 +60,11 @@ impl Binder<'_> {
         if self.ty(node) == ty { Ok(node) } else { self.compiler().convert(node, ty) }
     }
 
+    /// The same, with an error at this place.
+    pub(super) fn converted_at(&mut self, node: NodeId, ty: Type, at: Span) -> Binding<NodeId> {
+        self.converted(node, ty).map_err(|why| wrong(why, at))
+    }
+
     /// An average that shows as many digits as the dialect asks for.
     pub(super) fn in_full(&mut self, node: NodeId) -> NodeId {
         let is_short = matches!(self.ty(node), Type::Quotient(..Choice::QUOTIENT_SCALE))
@@ -69,6 +79,18 @@ impl Binder<'_> {
     /// The value of a query's column.
     pub(super) fn value_of(&mut self, column: &Column) -> NodeId {
         column.literal.unwrap_or_else(|| self.read(column.id))
+    }
+
+    /// The rows of `VALUES` in the order in which they are written. Any other rows stay.
+    pub(super) fn number_values(&mut self, rows: &mut Rows, name: &str) {
+        if let Relation::Values { columns, rows: values } = &mut rows.relation
+            && values.len() > 1
+        {
+            let id = self.plan.scalars.declare(name, Type::Int);
+            columns.push(id);
+            (0..).zip(values).for_each(|(number, row)| row.push(self.constant(number, Type::Int)));
+            rows.order.push(SortKey::ascending(id));
+        }
     }
 
     /// A new column for these values.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cortado_expr::{AggregateKind, Declared, Function, NodeId, Op, fuel};
+use cortado_expr::{Declared, Function, NodeId, Op, State, fuel};
 use cortado_logical::{ColumnId, Relation, StoredColumn};
 use cortado_types::Type;
 use sqlparser::tokenizer::Span;
@@ -19,8 +19,21 @@ struct Lineage {
     same: BTreeSet<ColumnId>,
     /// The columns that are aggregated or ordered.
     used: BTreeSet<ColumnId>,
-    /// Their files, their places there, and their guessed types.
-    origins: Vec<(usize, usize, Type)>,
+    origins: Vec<Origin>,
+}
+
+/// A column of files.
+struct Origin {
+    pattern: String,
+    column: usize,
+    guessed: Type,
+}
+
+impl Lineage {
+    /// The columns of files at its beginning, by pattern and place.
+    fn places(&self) -> impl Iterator<Item = (String, usize)> {
+        self.origins.iter().map(|origin| (origin.pattern.clone(), origin.column))
+    }
 }
 
 impl Binder<'_> {
@@ -32,22 +45,18 @@ impl Binder<'_> {
         );
         // JSON is read from its characters.
         let read_as = |ty| if ty == Type::Json { Type::Text } else { ty };
-        self.prefer_declared(
-            rows,
-            &Vec::from_iter(pairs.iter().map(|(from, to)| (*from, read_as(to.ty)))),
-        );
+        let typed = Vec::from_iter(pairs.iter().map(|(from, to)| (*from, read_as(to.ty))));
+        self.prefer_declared(rows, &typed);
         let needed = self.needed(rows);
         for (from, to) in pairs.iter().filter(|(_, to)| to.format.is_some() || to.zone.is_some()) {
             let others = pairs.iter().filter(|(_, other)| other.name != to.name).map(|(id, _)| *id);
             let (own, others) =
                 (self.lineage(rows, [*from].into()), self.lineage(rows, others.collect()));
             let is_used = self.is_computed(&own, &needed) || !own.same.is_disjoint(&others.same);
-            self.found.times.extend(own.origins.into_iter().map(|(files, column, _)| FileTimes {
-                pattern: self.plan.files[files].name.clone(),
-                column,
-                target: (*to).clone(),
-                is_used,
-            }));
+            for (pattern, column) in own.places() {
+                let target = (*to).clone();
+                self.found.times.push(FileTimes { pattern, column, target, is_used });
+            }
         }
     }
 
@@ -60,11 +69,10 @@ impl Binder<'_> {
         for (from, to) in
             pairs.filter(|(_, to)| to.ty.is_number() && to.declared == Some(Declared::Nothing))
         {
-            for (files, column, _) in self.lineage(rows, [from.id].into()).origins {
-                let (pattern, target) = (&self.plan.files[files].name, &to.name);
-                let name = &self.catalog.files[pattern].columns[column].0;
+            for (pattern, column) in self.lineage(rows, [from.id].into()).places() {
+                let (name, target) = (&self.catalog.files[&pattern].columns[column].0, &to.name);
                 let mut codes =
-                    self.catalog.remarks.get(pattern).into_iter().flat_map(|all| &all.codes);
+                    self.catalog.remarks.get(&pattern).into_iter().flat_map(|all| &all.codes);
                 let Some((_, code)) = codes.find(|(own, _)| own == name) else { continue };
                 let message = format!(
                     "the column '{name}' of '{pattern}' has {code}, which would lose characters as a number, and nobody has \
@@ -85,10 +93,10 @@ impl Binder<'_> {
         };
         for (from, to) in rows.columns.iter().zip(targets).filter(|(_, to)| is_guessed(to)) {
             let mut origins = self.lineage(rows, [from.id].into()).origins.into_iter();
-            let Some((files, ..)) = origins.find(|(.., ty)| *ty == Type::Timestamp) else {
+            let Some(origin) = origins.find(|origin| origin.guessed == Type::Timestamp) else {
                 continue;
             };
-            let (pattern, target) = (&self.plan.files[files].name, &to.name);
+            let (pattern, target) = (origin.pattern, &to.name);
             let message = format!(
                 "'{pattern}' has times with offsets for the column '{target}', which has local times only because its first \
                  rows had. ALTER TABLE … ALTER COLUMN … TYPE timestamptz keeps the offsets, and AT TIME ZONE converts them"
@@ -108,12 +116,12 @@ impl Binder<'_> {
                 && scales.is_some_and(|(has, keeps)| has > keeps)
         };
         let warnings = |(from, to): (&Column, &&StoredColumn)| {
-            let origins = self.lineage(rows, [from.id].into()).origins.into_iter();
-            let names = origins.map(|(files, column, _)| (&self.plan.files[files].name, column));
+            let lineage = self.lineage(rows, [from.id].into());
             // The session stages rows in files of its own.
-            let names = names.filter(|(pattern, _)| self.catalog.remarks.contains_key(*pattern));
+            let names =
+                lineage.places().filter(|(pattern, _)| self.catalog.remarks.contains_key(pattern));
             Vec::from_iter(names.map(|(pattern, column)| {
-                let (name, target) = (&self.catalog.files[pattern].columns[column].0, &to.name);
+                let (name, target) = (&self.catalog.files[&pattern].columns[column].0, &to.name);
                 format!("'{pattern}': the column '{name}' has more fractional digits than the table's column '{target}', which rounds them; a cast ends this warning")
             }))
         };
@@ -129,23 +137,11 @@ impl Binder<'_> {
         while let Some(relation) = open.pop() {
             open.extend(relation.inputs());
             let Relation::Aggregate { aggregates, .. } = relation else { continue };
-            let sums = aggregates.iter().filter(|(_, aggregate)| {
-                matches!(
-                    aggregate.kind,
-                    AggregateKind::Sum
-                        | AggregateKind::Average
-                        | AggregateKind::Quotient
-                        | AggregateKind::Mean
-                )
-            });
-            let summed =
-                self.plan.scalars.columns_of(sums.flat_map(|(_, aggregate)| aggregate.arguments()));
-            let origins =
-                self.trace(relation, summed.into_iter().collect(), false).origins.into_iter();
-            let amounts = origins.filter(|(.., ty)| *ty != Type::Int);
-            self.found
-                .summed
-                .extend(amounts.map(|(files, ..)| self.plan.files[files].name.clone()));
+            let sums = aggregates.iter().filter(|(_, own)| own.kind.rule().state == State::Sum);
+            let summed = self.plan.scalars.columns_of(sums.flat_map(|(_, own)| own.arguments()));
+            let origins = self.trace(relation, summed, false).origins.into_iter();
+            let amounts = origins.filter(|origin| origin.guessed != Type::Int);
+            self.found.summed.extend(amounts.map(|origin| origin.pattern));
         }
     }
 
@@ -154,18 +150,10 @@ impl Binder<'_> {
         let scalars = &self.plan.scalars;
         let calculations =
             scalars.program.nodes.iter().filter(|node| !matches!(node.op, Op::IsNull(_)));
-        let mut needed = BTreeSet::from_iter(
-            calculations
-                .flat_map(|node| node.op.operands())
-                .filter_map(|node| scalars.as_column(node)),
-        );
-        needed.extend(
-            rows.order
-                .iter()
-                .map(|key| key.column)
-                .filter(|_| rows.limit.is_some() || rows.offset > 0),
-        );
-        needed
+        let operands = calculations.flat_map(|node| node.op.operands());
+        let order = rows.order.iter().filter(|_| rows.limit.is_some() || rows.offset > 0);
+        let columns = operands.filter_map(|node| scalars.as_column(node));
+        columns.chain(order.map(|key| key.column)).collect()
     }
 
     fn is_computed(
@@ -189,14 +177,14 @@ impl Binder<'_> {
                 (Type::Timestamp, Type::Date | Type::LocalTimestamp) => Loss::Offsets,
                 (Type::Float, to) if to.shown_scale().is_some() => Loss::Digits,
                 (Type::Decimal(_), Type::Int) => {
-                    let columns = self.places(&self.lineage(rows, [from].into()));
-                    self.found.as_integers.extend(columns);
+                    let lineage = self.lineage(rows, [from].into());
+                    self.found.as_integers.extend(lineage.places());
                     continue;
                 }
                 (Type::Text, to) if to.is_number() => {
                     let lineage = self.lineage(rows, [from].into());
                     if !self.is_computed(&lineage, &needed) {
-                        self.found.note(self.places(&lineage), Use::Cast);
+                        self.found.note(lineage.places(), Use::Cast);
                     }
                     continue;
                 }
@@ -205,10 +193,10 @@ impl Binder<'_> {
             let lineage = self.trace(&rows.relation, [from].into(), loss == Loss::Characters);
             let is_computed = self.is_computed(&lineage, &needed);
             if loss == Loss::Characters && !is_computed && lineage.same.is_disjoint(&typed) {
-                self.found.note(self.places(&lineage), Use::Characters);
+                self.found.note(lineage.places(), Use::Characters);
             }
             let Lineage { same, mut origins, .. } = lineage;
-            origins.retain(|(.., guessed)| match loss {
+            origins.retain(|Origin { guessed, .. }| match loss {
                 Loss::Offsets => *guessed == Type::Timestamp,
                 _ => !matches!(guessed, Type::Text | Type::Uuid),
             });
@@ -217,19 +205,10 @@ impl Binder<'_> {
                 Loss::Offsets => is_computed,
                 Loss::Digits => false,
             };
-            self.found.retyped.extend(origins.into_iter().map(|(files, column, _)| Retyped {
-                pattern: self.plan.files[files].name.clone(),
-                column,
-                loss,
-                is_used,
-            }));
+            for Origin { pattern, column, .. } in origins {
+                self.found.retyped.push(Retyped { pattern, column, loss, is_used });
+            }
         }
-    }
-
-    /// The columns of files at its beginning, by pattern and place.
-    fn places(&self, lineage: &Lineage) -> Vec<(String, usize)> {
-        let origins = lineage.origins.iter();
-        origins.map(|(files, column, _)| (self.plan.files[*files].name.clone(), *column)).collect()
     }
 
     fn lineage(&self, rows: &Rows, same: BTreeSet<ColumnId>) -> Lineage {
@@ -273,16 +252,16 @@ impl Binder<'_> {
                     let places = Vec::from_iter(
                         (0..columns.len()).filter(|at| same.contains(&columns[*at])),
                     );
-                    same.extend(
-                        inputs.iter().flat_map(|(_, ids)| places.iter().map(|at| ids[*at])),
-                    );
+                    for (_, ids) in inputs {
+                        same.extend(places.iter().map(|at| ids[*at]));
+                    }
                 }
-                Relation::Files { table, columns } => origins.extend(
-                    columns
-                        .iter()
-                        .filter(|(id, _)| same.contains(id))
-                        .map(|(id, place)| (*table, *place, scalars.column_type(*id))),
-                ),
+                Relation::Files { table, columns } => {
+                    for &(id, column) in columns.iter().filter(|(id, _)| same.contains(id)) {
+                        let pattern = self.plan.files[*table].name.clone();
+                        origins.push(Origin { pattern, column, guessed: scalars.column_type(id) });
+                    }
+                }
                 Relation::Aggregate { aggregates, .. } => used.extend(scalars.columns_of(
                     aggregates.iter().flat_map(|(_, aggregate)| aggregate.arguments()),
                 )),

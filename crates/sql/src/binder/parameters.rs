@@ -1,6 +1,5 @@
 //! Parses a query with the values of its parameters.
 
-use cortado_expr::CompileError;
 use cortado_expr::{NodeId, Op, Parameters, fuel};
 use cortado_types::wire::Cell;
 use cortado_types::{Settings, SqlState, Type, instant};
@@ -52,11 +51,7 @@ impl Binder<'_> {
                 self.parameters.push(token.span);
             }
         }
-        if self.parameters.len() == known {
-            Ok(query)
-        } else {
-            Ok(syntax::query(tokens, language)?)
-        }
+        Ok(if self.parameters.len() == known { query } else { syntax::query(tokens, language)? })
     }
 
     /// The place and the type of a parameter whose value stays out of the plan.
@@ -73,14 +68,13 @@ impl Binder<'_> {
     /// The node of a parameter that no token stands for.
     pub(super) fn parameter(&mut self, value: &ValueWithSpan) -> Binding<Option<NodeId>> {
         let Value::Placeholder(name) = &value.value else { return Ok(None) };
-        if let Some((place, ty)) =
-            self.generic(name).filter(|_| self.parameters.contains(&value.span))
-        {
+        if !self.parameters.contains(&value.span) {
+            return Ok(None);
+        }
+        if let Some((place, ty)) = self.generic(name) {
             return Ok(Some(self.plan.scalars.program.parameter(place, ty)));
         }
-        let given = place_of(name)
-            .filter(|_| self.parameters.contains(&value.span))
-            .and_then(|at| Some((at, self.catalog.parameters.get(at)?)));
+        let given = place_of(name).and_then(|at| Some((at, self.catalog.parameters.get(at)?)));
         Ok(Some(match given {
             Some((at, Parameter::Open)) => self.compiler().open_parameter(at),
             Some((_, Parameter::Typed(ty, None))) => self.compiler().null(*ty),
@@ -93,21 +87,17 @@ impl Binder<'_> {
     }
 }
 
-fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, CompileError> {
+fn literal(name: &str, parameters: &[Parameter]) -> Result<Token, String> {
     let index = place_of(name)
         .ok_or_else(|| format!("{name} is no parameter; expected $1, $2 and so on"))?;
     match parameters.get(index) {
-        None => {
-            Err(format!("parameter {name} has no value; {} are given", parameters.len()).into())
-        }
+        None => Err(format!("parameter {name} has no value; {} are given", parameters.len())),
         Some(Parameter::Typed(..) | Parameter::Open) => Ok(Token::Placeholder(name.to_owned())),
         Some(Parameter::Null) => Ok(Token::make_keyword("NULL")),
         Some(Parameter::Bool(value)) => Ok(Token::make_keyword(&value.to_string())),
         Some(Parameter::Text(text)) => Ok(Token::SingleQuotedString(text.clone())),
         Some(Parameter::Number(text)) if is_number(text) => Ok(Token::Number(text.clone(), false)),
-        Some(Parameter::Number(text)) => {
-            Err(format!("parameter {name} is no number: '{text}'").into())
-        }
+        Some(Parameter::Number(text)) => Err(format!("parameter {name} is no number: '{text}'")),
     }
 }
 
@@ -123,10 +113,8 @@ pub fn values_of(
     subject: Option<&str>,
 ) -> Option<Parameters> {
     let (mut binder, mut values) = (Binder::new(catalog), Parameters::default());
-    values.push(
-        Some(Cell::Number(instant::from_nanos(i128::from(now_us) * 1_000)?.into())),
-        Type::Timestamp,
-    );
+    let now = instant::from_nanos(i128::from(now_us) * 1_000)?;
+    values.push(Some(Cell::Number(now.into())), Type::Timestamp);
     let load = match work {
         Work::Write(write) if let Origin::New(load) = write.origin => load.job().to_string(),
         _ => String::new(),

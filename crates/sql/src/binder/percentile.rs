@@ -81,24 +81,22 @@ impl Block<'_, '_> {
         let items = fractions.iter().map(one).collect::<Binding<Vec<_>>>()?;
         let array =
             self.binder.compiler().invoke("array_of", &items).map_err(|why| wrong(why, call.at))?;
-        let is_empty = self.binder.plan.scalars.logic(Op::IsNull(items[0]));
-        let has_values = self.binder.negated_if(true, is_empty);
+        let has_values = self.binder.plan.scalars.is_not_null(items[0]);
         Ok(self.binder.plan.scalars.only_if(has_values, array))
     }
 
     fn fraction(&mut self, expr: &Expr, form: Form) -> Binding<(NodeId, (u128, u128))> {
         /// More digits than any count of rows has.
         const SCALE: u8 = 18;
-        let fraction = self.value(expr)?;
+        let (fraction, fail) = (self.value(expr)?, |why| wrong(why, expr.span()));
         let fraction = self.binder.compiler().infer(fraction, Type::Float);
         let fraction = match (self.binder.ty(fraction), self.binder.plan.scalars.op(fraction)) {
             (_, Op::Null) if self.binder.only_describes() => {
                 self.binder.constant(5, Type::Decimal(1))
             }
-            (Type::Float, _) if self.binder.is_corrected() => self
-                .binder
-                .converted(fraction, Type::Numeric(0))
-                .map_err(|why| wrong(why, expr.span()))?,
+            (Type::Float, _) if self.binder.is_corrected() => {
+                self.binder.converted(fraction, Type::Numeric(0)).map_err(fail)?
+            }
             _ => fraction,
         };
         let mut node = fraction;
@@ -108,10 +106,8 @@ impl Block<'_, '_> {
                 Form::Percentile { interpolates: true } => Rounding::Ceiling,
                 _ => Rounding::Floor,
             };
-            let rounded = self.binder.compiler().rounded(rounding, node, SCALE.into());
-            node = rounded
-                .and_then(|node| self.binder.converted(node, Type::Decimal(SCALE)))
-                .map_err(|why| wrong(why, expr.span()))?;
+            node = self.binder.compiler().rounded(rounding, node, SCALE.into()).map_err(fail)?;
+            node = self.binder.converted(node, Type::Decimal(SCALE)).map_err(fail)?;
         }
         let one = self.binder.ty(node).scale().and_then(power_of_ten);
         match (self.binder.plan.scalars.op(node), one) {

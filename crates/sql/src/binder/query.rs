@@ -95,11 +95,8 @@ fn direction(
         Some(OrderBySort::Desc) => true,
         Some(OrderBySort::Using(_)) => return Err(unsupported("ORDER BY … USING", at.span())),
     };
-    Ok(SortKey {
-        column: 0,
-        descending,
-        nulls_first: nulls_first.unwrap_or(descending && has_great_nulls),
-    })
+    let nulls_first = nulls_first.unwrap_or(descending && has_great_nulls);
+    Ok(SortKey { column: 0, descending, nulls_first })
 }
 
 impl Binder<'_> {
@@ -161,12 +158,8 @@ impl Binder<'_> {
             self.only_in_queries("WITH RECURSIVE", with_token.0.span)?;
         }
         check_names(cte_tables)?;
-        let env = if *recursive {
-            Env::Recursive(cte_tables, outer)
-        } else {
-            Env::With(cte_tables, outer)
-        };
-        Ok((clauses, env))
+        let env = if *recursive { Env::Recursive } else { Env::With };
+        Ok((clauses, env(cte_tables, outer)))
     }
 
     /// The column of a set operation that `ORDER BY` names.

@@ -7,7 +7,6 @@ use sqlparser::ast::{
 use super::call::simple_name;
 use super::error::Binding;
 use super::expression::Block;
-use super::scope::Env;
 use crate::query::quoted;
 use crate::syntax;
 
@@ -24,7 +23,7 @@ impl Block<'_, '_> {
         let json = match arg {
             _ if !takers.contains(&&*name.value.to_lowercase()) => None,
             FunctionArgExpr::Expr(Expr::Identifier(table))
-                if Env::Tables(self.scope, self.outer).find(None, table)?.is_none() =>
+                if self.env().find(None, table)?.is_none() =>
             {
                 self.object_of(table)?
             }
@@ -47,16 +46,13 @@ impl Block<'_, '_> {
             return Ok(None);
         }
         self.binder.found.has_wildcard = true;
-        let values = Vec::from_iter(
-            columns
-                .iter()
-                .map(|column| format!("{}.{}", quoted(&column.table), quoted(&column.name))),
-        );
-        let members = columns
-            .iter()
-            .zip(&values)
-            .map(|(column, value)| format!("'{}', {value}", column.name.replace('\'', "''")));
-        let (row, members) = (values.join(", "), Vec::from_iter(members).join(", "));
+        let (mut row, mut members) = (Vec::new(), Vec::new());
+        for column in columns {
+            let value = format!("{}.{}", quoted(&column.table), quoted(&column.name));
+            members.push(format!("'{}', {value}", column.name.replace('\'', "''")));
+            row.push(value);
+        }
+        let (row, members) = (row.join(", "), members.join(", "));
         Ok(Some(syntax::expression(&format!(
             "CASE WHEN NOT ROW({row}) IS NULL THEN jsonb_build_object({members}) END"
         ))?))

@@ -87,22 +87,19 @@ pub(super) fn matching<T>(
     candidates: impl IntoIterator<Item = T>,
     name_of: impl Fn(&T) -> &str,
 ) -> Vec<T> {
-    fn folded(text: &str) -> impl Iterator<Item = char> {
-        text.chars().flat_map(char::to_lowercase)
-    }
-    let is_alike = |candidate: &T| {
-        let other = name_of(candidate);
-        fuel::spend(1 + other.len().min(name.value.len()) / 32);
-        match other.is_ascii() && name.value.is_ascii() {
-            true => other.eq_ignore_ascii_case(&name.value),
-            false => folded(other).eq(folded(&name.value)),
-        }
-    };
-    let (exact, alike): (Vec<_>, Vec<_>) = candidates
-        .into_iter()
-        .filter(is_alike)
-        .partition(|candidate| name_of(candidate) == name.value);
+    let alike = candidates.into_iter().filter(|other| are_alike(name_of(other), &name.value));
+    let (exact, alike): (Vec<_>, Vec<_>) = alike.partition(|other| name_of(other) == name.value);
     if exact.is_empty() && name.quote_style.is_none() { alike } else { exact }
+}
+
+fn are_alike(one: &str, other: &str) -> bool {
+    fuel::spend(1 + one.len().min(other.len()) / 32);
+    match one.is_ascii() && other.is_ascii() {
+        true => one.eq_ignore_ascii_case(other),
+        false => {
+            one.chars().flat_map(char::to_lowercase).eq(other.chars().flat_map(char::to_lowercase))
+        }
+    }
 }
 
 /// The columns of a `FROM` clause, or of a part of one.
@@ -110,7 +107,7 @@ pub(super) fn matching<T>(
 pub(super) struct Scope(pub(super) Vec<Entry>);
 
 /// A column of a scope.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Entry {
     /// Empty if it has no table with a name.
     pub(super) table: String,
@@ -124,9 +121,10 @@ pub(super) struct Entry {
 }
 
 /// How the table of a column has got its name.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(super) enum Written {
     /// By `AS`, or as the target of a change.
+    #[default]
     Alias,
     Bare,
     /// With a schema, as the start of its keys.
@@ -135,14 +133,7 @@ pub(super) enum Written {
 
 impl Entry {
     pub(super) fn new(name: &str, id: ColumnId) -> Self {
-        Self {
-            table: String::new(),
-            written: Written::Alias,
-            name: name.to_owned(),
-            id,
-            is_merged: false,
-            is_whole: false,
-        }
+        Self { name: name.to_owned(), id, ..Self::default() }
     }
 }
 
@@ -175,11 +166,8 @@ impl Scope {
                     true => "give the columns or their tables different names with AS".to_owned(),
                     false => format!("write its table, as in {}.{name}", first.table),
                 };
-                Err(coded(
-                    SqlState::AMBIGUOUS_COLUMN,
-                    format!("column '{}' is ambiguous; {hint}", name.value),
-                    name.span,
-                ))
+                let message = format!("column '{}' is ambiguous; {hint}", name.value);
+                Err(coded(SqlState::AMBIGUOUS_COLUMN, message, name.span))
             }
         }
     }
@@ -225,6 +213,10 @@ impl<'e> Env<'e> {
         })
     }
 
+    pub(super) fn entries(self) -> impl Iterator<Item = &'e Entry> {
+        self.scopes().flat_map(|scope| &scope.0)
+    }
+
     /// The `WITH` queries from the inside out, each with what it can name itself.
     pub(super) fn queries(self) -> impl Iterator<Item = (&'e Cte, Self)> {
         let lists = self.levels().filter_map(|env| match env {
@@ -250,8 +242,7 @@ impl<'e> Env<'e> {
         let columns: Vec<_> = columns.map(|entry| entry.name.as_str()).collect();
         match table {
             Some(table) if columns.is_empty() => {
-                let tables = self.scopes().flat_map(|scope| &scope.0);
-                let mut tables: Vec<_> = tables.map(|entry| entry.table.as_str()).collect();
+                let mut tables: Vec<_> = self.entries().map(|entry| entry.table.as_str()).collect();
                 tables.retain(|table| !table.is_empty());
                 tables.dedup();
                 unknown("table", &table.value, &tables, table.span)

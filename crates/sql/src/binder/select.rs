@@ -46,7 +46,7 @@ impl Binder<'_> {
         block.named_windows = &select.named_window;
         let mut items = match select.flavor {
             SelectFlavor::FromFirstNoSelect => {
-                block.wildcard(None, &WildcardAdditionalOptions::default())?
+                block.wildcard(None, None, &WildcardAdditionalOptions::default())?
             }
             _ => block.items(&select.projection, &aliases)?,
         };
@@ -96,7 +96,7 @@ impl Binder<'_> {
             let node = block.binder.compiler().comparison_key(items[*place].node);
             if node != items[*place].node {
                 *place = items.len();
-                items.push(Item { name: "order".to_owned(), node, ..Item::default() });
+                items.push(order_item(node));
             }
         }
         // PostgreSQL makes the sets before or after it, depending on the order.
@@ -141,7 +141,7 @@ impl<'b> Block<'b, '_> {
             let column =
                 items.iter().position(|item| item.node == key.column).unwrap_or(items.len());
             if column == items.len() {
-                items.push(Item { name: "order".to_owned(), node: key.column, ..Item::default() });
+                items.push(order_item(key.column));
             }
             order.push(SortKey { column, ..key });
         }
@@ -160,11 +160,7 @@ impl<'b> Block<'b, '_> {
         }
         for (_, column) in ordinalities {
             order.push(SortKey::ascending(items.len()));
-            items.push(Item {
-                name: "order".to_owned(),
-                node: scalars.read(column),
-                ..Item::default()
-            });
+            items.push(order_item(scalars.read(column)));
         }
     }
 
@@ -211,6 +207,11 @@ impl<'b> Block<'b, '_> {
         }
         Ok(binder.projected(Rows::new(relation, Vec::new()), values))
     }
+}
+
+/// An item that only orders the rows.
+fn order_item<'q>(node: NodeId) -> Item<'q> {
+    Item { name: "order".to_owned(), node, ..Item::default() }
 }
 
 fn refuse_extras(select: &Select) -> Binding<()> {

@@ -1,7 +1,6 @@
 //! Binds calls of set-returning functions.
 
-use cortado_expr::CompileError;
-use cortado_expr::{NodeId, is_set_function};
+use cortado_expr::{CompileError, NodeId, is_set_function};
 use cortado_logical::Set;
 use cortado_types::{SqlState, Type};
 use sqlparser::ast::{AccessExpr, Expr, Function, Spanned};

@@ -1,8 +1,7 @@
 //! Binds `VALUES`, `UNION`, `INTERSECT` and `EXCEPT`.
 
-use cortado_expr::CompileError;
-use cortado_expr::{AggregateKind, NodeId, Op};
-use cortado_logical::{ColumnId, Frame, Relation, SortKey, Window, WindowCall, WindowFunction};
+use cortado_expr::{AggregateKind, CompileError, NodeId, Op};
+use cortado_logical::{ColumnId, Frame, Relation, Window, WindowCall, WindowFunction};
 use cortado_types::{Choice, Type};
 use sqlparser::ast::{Expr, Parens, SetExpr, SetOperator, SetQuantifier, Spanned, Values};
 
@@ -51,9 +50,8 @@ impl Binder<'_> {
             let value = |(at, expr)| match inserted.get(at) {
                 Some(column) if is_default(expr) => block.binder.default_of(column),
                 Some(column) => {
-                    let node = block
-                        .value(expr)
-                        .map(|node| block.binder.compiler().in_iso(node, column.ty))?;
+                    let node = block.value(expr)?;
+                    let node = block.binder.compiler().in_iso(node, column.ty);
                     Ok(block.binder.compiler().infer(node, column.ty))
                 }
                 None => block.value(expr),
@@ -91,17 +89,8 @@ impl Binder<'_> {
 
     /// The rows of a list of `VALUES` in the order in which they stand, so that the first one with a key takes it. Any other rows stay.
     pub(super) fn in_written_order(&mut self, mut all: Rows) -> Rows {
-        if let Relation::Values { columns, rows } = &mut all.relation
-            && rows.len() > 1
-            && all.order.is_empty()
-            && self.has(Choice::WrittenOrder)
-        {
-            let place = self.plan.scalars.declare("place", Type::Int);
-            columns.push(place);
-            for (at, row) in (0..).zip(rows) {
-                row.push(self.constant(at, Type::Int));
-            }
-            all.order.push(SortKey::ascending(place));
+        if all.order.is_empty() && self.has(Choice::WrittenOrder) {
+            self.number_values(&mut all, "place");
         }
         all
     }
@@ -216,9 +205,9 @@ impl Binder<'_> {
         let has_right = grouping.add(scalars, AggregateKind::Max, Some(marker), None);
         let conditions = if in_both {
             let lacks_left = grouping.add(scalars, AggregateKind::Min, Some(marker), None);
-            vec![has_right, self.plan.scalars.logic(Op::Not(lacks_left))]
+            vec![has_right, self.logic(Op::Not(lacks_left))]
         } else {
-            vec![self.plan.scalars.logic(Op::Not(has_right))]
+            vec![self.logic(Op::Not(has_right))]
         };
         // The copies of each spelling are numbered by themselves.
         match all {

@@ -21,10 +21,9 @@ impl Binder<'_> {
         let mut all = Spellings::default();
         for (column, value) in keys {
             if self.has(Choice::Revised) && !self.is_view && self.ty(*value).has_spellings() {
-                all.0.push((
-                    *column,
-                    grouping.add(&mut self.plan.scalars, AggregateKind::Min, Some(*value), None),
-                ));
+                let least =
+                    grouping.add(&mut self.plan.scalars, AggregateKind::Min, Some(*value), None);
+                all.0.push((*column, least));
                 *value = self.compiler().comparison_key(*value);
                 *column = self.plan.scalars.declare("key", self.ty(*value));
             }

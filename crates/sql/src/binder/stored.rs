@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use cortado_expr::{Comparison, Declared, Op};
 use cortado_logical::{
-    ColumnId, HIDDEN, Join, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
+    ColumnId, HIDDEN, JoinKind, LOAD_COLUMN, ROW_COLUMN, Relation, StoredTable, Table, key_of,
 };
 use cortado_types::{Choice, SqlState, Type};
 use sqlparser::ast::Ident;
 
 use super::Binder;
-use super::error::{Binding, coded, refuse};
+use super::error::{Binding, coded, duplicate, refuse};
 use super::scope::{Column, Entry, Env, Rows, Scanned, Scope};
 use crate::catalog::NamedQuery;
 use crate::error::{Place, SqlError, Unprepared};
@@ -35,10 +35,9 @@ impl<'c> Binder<'c> {
     ) -> Relation {
         scope.0.retain(|entry| !entry.name.starts_with(HIDDEN));
         let key = Vec::from_iter(key_of(&stored.columns).into_iter().map(|at| columns[at].0));
-        self.keyed.extend(
-            (!key.is_empty() && !self.is_view)
-                .then(|| [key, columns.iter().map(|(id, _)| *id).collect()]),
-        );
+        if !key.is_empty() && !self.is_view {
+            self.keyed.push([key, columns.iter().map(|(id, _)| *id).collect()]);
+        }
         for (id, at) in &columns {
             let declared = stored.columns[*at].declared.filter(|own| match own {
                 Declared::Vector => {
@@ -74,7 +73,7 @@ impl<'c> Binder<'c> {
             table: self.place_of(&Table::Stored(stored.deleted())),
             columns: vec![(id, 0)],
         };
-        Relation::Join(Box::new(Join::new(JoinKind::Anti, all, deleted, conditions)))
+        all.join(JoinKind::Anti, deleted, conditions)
     }
 
     pub(super) fn named_query(&mut self, name: &Ident, view: &'c NamedQuery) -> Binding<Rows> {
@@ -105,23 +104,18 @@ impl<'c> Binder<'c> {
         let rows = self.query(&tree, &Env::Root)?.cut();
         if view.needs_subject && self.plan.scalars.program.remarks.subject_calls == before {
             let message = "permission denied: a derived token reads only granted views that use token_subject()";
-            return Err(coded(SqlState::FORBIDDEN, message.to_owned(), name.span));
+            return Err(coded(SqlState::FORBIDDEN, message, name.span));
         }
-        let column = |(inner, outer): &(String, String)| match Vec::from_iter(
-            rows.columns.iter().filter(|column| column.name == *inner),
-        )[..]
-        {
-            [column] => Ok(Column { name: outer.clone(), ..column.clone() }),
-            [] => Err(coded(
-                SqlState::UNDEFINED_COLUMN,
-                format!("unknown column '{inner}'"),
-                name.span,
-            )),
-            _ => Err(coded(
-                SqlState::DUPLICATE_COLUMN,
-                format!("two columns are named '{inner}'; rename one with AS"),
-                name.span,
-            )),
+        let column = |(inner, outer): &(String, String)| {
+            let named = Vec::from_iter(rows.columns.iter().filter(|column| column.name == *inner));
+            match named[..] {
+                [column] => Ok(Column { name: outer.clone(), ..column.clone() }),
+                [] => {
+                    let message = format!("unknown column '{inner}'");
+                    Err(coded(SqlState::UNDEFINED_COLUMN, message, name.span))
+                }
+                _ => Err(duplicate(inner, name.span)),
+            }
         };
         let columns = view.columns.iter().map(column).collect::<Binding<_>>()?;
         let rows = Rows { columns, ..rows };
@@ -132,9 +126,7 @@ impl<'c> Binder<'c> {
     fn behind_barrier(&mut self, rows: Rows) -> Rows {
         let (mut new_ids, scalars) = (BTreeMap::new(), &mut self.plan.scalars);
         for id in rows.ids().into_iter().chain(rows.order.iter().map(|key| key.column)) {
-            new_ids.entry(id).or_insert_with(|| {
-                scalars.declare(scalars.name(id).to_owned(), scalars.column_type(id))
-            });
+            new_ids.entry(id).or_insert_with(|| scalars.twin(id));
         }
         scalars.barriers.extend(new_ids.values());
         let projected = new_ids.iter().map(|(old, new)| (*new, scalars.read(*old))).collect();

@@ -1,6 +1,6 @@
 //! Binds subqueries in expressions as joins, and the clauses that filter.
 
-use cortado_expr::{AggregateKind, Comparison, NodeId, Op, row_fields};
+use cortado_expr::{AggregateKind, Comparison, NodeId, Op, comparison_of, row_fields};
 use cortado_logical::JoinKind;
 use cortado_types::Type;
 use sqlparser::ast::{
@@ -40,12 +40,12 @@ impl<'q> Test<'q> {
             Expr::AnyOp { left, compare_op, right, is_some: _ }
             | Expr::AllOp { left, compare_op, right } => {
                 let Expr::Subquery(query) = &**right else { return Ok(None) };
-                let Some(ops) = comparisons(compare_op) else {
+                let Some(op) = comparison_of(compare_op) else {
                     let construct = "ANY or ALL of a subquery without a comparison";
                     return Err(unsupported(construct, expr.span()));
                 };
                 let is_all = matches!(expr, Expr::AllOp { .. });
-                (query, values(left), ops[usize::from(is_all)], is_all)
+                (query, values(left), if is_all { opposite(op) } else { op }, is_all)
             }
             _ => return Ok(None),
         };
@@ -56,18 +56,15 @@ impl<'q> Test<'q> {
     }
 }
 
-/// A comparison and its opposite.
-const fn comparisons(op: &BinaryOperator) -> Option<[Comparison; 2]> {
-    use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
-    Some(match op {
-        BinaryOperator::Eq => [Equal, NotEqual],
-        BinaryOperator::NotEq => [NotEqual, Equal],
-        BinaryOperator::Lt => [Less, GreaterEqual],
-        BinaryOperator::LtEq => [LessEqual, Greater],
-        BinaryOperator::Gt => [Greater, LessEqual],
-        BinaryOperator::GtEq => [GreaterEqual, Less],
-        _ => return None,
-    })
+const fn opposite(op: Comparison) -> Comparison {
+    match op {
+        Comparison::Equal => Comparison::NotEqual,
+        Comparison::NotEqual => Comparison::Equal,
+        Comparison::Less => Comparison::GreaterEqual,
+        Comparison::LessEqual => Comparison::Greater,
+        Comparison::Greater => Comparison::LessEqual,
+        Comparison::GreaterEqual => Comparison::Less,
+    }
 }
 
 impl Block<'_, '_> {
@@ -112,7 +109,7 @@ impl Block<'_, '_> {
             return Ok(None);
         }
         let unmatched = self.summary(&test, &values)?;
-        Ok(Some(self.binder.plan.scalars.logic(Op::Not(unmatched))))
+        Ok(Some(self.binder.logic(Op::Not(unmatched))))
     }
 
     /// The value of an expression that is a subquery, or tests one.
@@ -133,7 +130,7 @@ impl Block<'_, '_> {
             } else {
                 let unmatched = self.summary(&test, &values)?;
                 // In the other order, the first copy of the subquery would be taken for a guard of the second.
-                self.binder.plan.scalars.logic(Op::Or(unmatched, found))
+                self.binder.logic(Op::Or(unmatched, found))
             }
         } else {
             self.summary(&test, &values)?
@@ -178,7 +175,7 @@ impl Block<'_, '_> {
 
     /// Binds a subquery with so many columns; 0 is any number.
     fn rows_of(&mut self, query: &Query, width: usize) -> Binding<Rows> {
-        let rows = self.binder.query(query, &Env::Tables(self.scope, self.outer))?.cut();
+        let rows = self.binder.query(query, &self.env())?.cut();
         let found = rows.columns.len();
         if width != 0 && found != width {
             let message = format!("the subquery has {found} columns; expected {width}");
@@ -238,23 +235,17 @@ impl Block<'_, '_> {
         joined.right = grouping.over(joined.right, Vec::new());
         self.joins.push(joined);
 
-        let binder = &mut *self.binder;
-        let (is_null, has_null) = (
-            binder.plan.scalars.logic(Op::IsNull(value)),
-            binder.plan.scalars.logic(Op::Compare(Comparison::Less, known, rows)),
-        );
-        let (unsure, null) = (
-            binder.plan.scalars.logic(Op::Or(is_null, has_null)),
-            binder.plan.scalars.logic(Op::Null),
-        );
-        let mut outcome = binder.plan.scalars.logic(Op::And(unsure, null));
+        let is_null = self.binder.logic(Op::IsNull(value));
+        let has_null = self.binder.logic(Op::Compare(Comparison::Less, known, rows));
+        let unsure = self.binder.logic(Op::Or(is_null, has_null));
+        let mut outcome = self.null_if(unsure);
         for extreme in extremes {
             let holds = self.compare(test, value, extreme)?;
-            outcome = self.binder.plan.scalars.logic(Op::Or(holds, outcome));
+            outcome = self.binder.logic(Op::Or(holds, outcome));
         }
         let zero = self.binder.constant(0, Type::Int);
-        let has_rows = self.binder.plan.scalars.logic(Op::Compare(Comparison::Greater, rows, zero));
-        Ok(self.binder.plan.scalars.logic(Op::And(has_rows, outcome)))
+        let has_rows = self.binder.logic(Op::Compare(Comparison::Greater, rows, zero));
+        Ok(self.binder.logic(Op::And(has_rows, outcome)))
     }
 
     /// Null if the comparison of several values with a row of the subquery is null, and otherwise false.
@@ -262,11 +253,16 @@ impl Block<'_, '_> {
         let mark = self.binder.plan.scalars.declare("subquery", Type::Bool);
         self.matches(test, values, JoinKind::Mark(mark))?;
         if let Some(Joined { conditions, .. }) = self.joins.last_mut() {
-            let all =
-                conditions.drain(..).reduce(|l, r| self.binder.plan.scalars.logic(Op::And(l, r)));
-            conditions.extend(all.map(|all| self.binder.plan.scalars.logic(Op::IsNull(all))));
+            let all = conditions.drain(..).reduce(|l, r| self.binder.logic(Op::And(l, r)));
+            conditions.extend(all.map(|all| self.binder.logic(Op::IsNull(all))));
         }
-        let (unsure, null) = (self.binder.read(mark), self.binder.plan.scalars.logic(Op::Null));
-        Ok(self.binder.plan.scalars.logic(Op::And(unsure, null)))
+        let unsure = self.binder.read(mark);
+        Ok(self.null_if(unsure))
+    }
+
+    /// Null where a condition holds, and false elsewhere.
+    fn null_if(&mut self, condition: NodeId) -> NodeId {
+        let null = self.binder.logic(Op::Null);
+        self.binder.logic(Op::And(condition, null))
     }
 }

@@ -9,7 +9,6 @@ use sqlparser::ast::{BinaryOperator, DataType, Expr, Function, Ident, TypedStrin
 use super::Binder;
 use super::call::{Call, name_in};
 use super::expression::Block;
-use super::scope::Env;
 
 /// The functions that give an `integer` or a date.
 const NARROW: &str = "array_length array_lower array_ndims array_position array_upper ascii bit_length cardinality \
@@ -72,7 +71,7 @@ impl Block<'_, '_> {
     }
 
     fn names_narrow(&self, table: Option<&Ident>, name: &Ident) -> bool {
-        let Ok(Some(column)) = Env::Tables(self.scope, self.outer).find(table, name) else {
+        let Ok(Some(column)) = self.env().find(table, name) else {
             return false;
         };
         self.binder.narrow.contains(&column)

@@ -44,19 +44,15 @@ impl Block<'_, '_> {
             let unknown = |_| Err(unknown("window function", &name, &known, at));
             return function.over.as_ref().map_or(Ok(None), unknown);
         }
-        let form = aggregates(self.binder.is_corrected())
-            .find(|(known, _)| *known == name)
-            .map(|(_, form)| form);
+        let mut known = aggregates(self.binder.is_corrected());
+        let form = known.find_map(|(known, form)| (known == name).then_some(form));
         if form.is_none() && !WINDOW_FUNCTIONS.contains(&&*name) {
             return Err(unsupported(format!("'{name}' in version 1 of SQL"), at));
         }
         let (call, clause) = (Call::of(&name, function)?, self.clause);
         let misplaced = |kind| {
-            coded(
-                SqlState::GROUPING,
-                format!("the {kind} '{name}' can't stand in {}", clause.name),
-                at,
-            )
+            let message = format!("the {kind} '{name}' can't stand in {}", clause.name);
+            coded(SqlState::GROUPING, message, at)
         };
         self.calls += 1;
         match (&function.over, form) {
@@ -90,8 +86,7 @@ impl Block<'_, '_> {
         self.grouping.joins.extend(joins);
         // In SQL such an aggregate belongs to the outer query.
         let reads = &self.binder.reads[start..];
-        let is_outer =
-            |column| self.outer.scopes().flat_map(|scope| &scope.0).any(|entry| entry.id == column);
+        let is_outer = |column| self.outer.entries().any(|entry| entry.id == column);
         let is_own = |column| !is_revised || self.scope.0.iter().any(|entry| entry.id == column);
         if reads.iter().any(|read| is_outer(read.column))
             && reads.iter().all(|read| is_outer(read.column) || !is_own(read.column))

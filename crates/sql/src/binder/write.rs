@@ -2,7 +2,7 @@
 //! after a compaction also its id.
 
 use cortado_expr::{NodeId, Parameters};
-use cortado_logical::{Duplicates, LOAD_COLUMN, Packing, ROW_COLUMN, Relation, SortKey, key_of};
+use cortado_logical::{Duplicates, LOAD_COLUMN, Packing, ROW_COLUMN, SortKey, key_of};
 use cortado_protocol::client_key;
 use cortado_protocol::part::PartKind;
 use cortado_types::Type;
@@ -22,6 +22,8 @@ impl Binder<'_> {
         kind: PartKind,
         query: &Query,
     ) -> Binding<(Rows, Packing)> {
+        let duplicates =
+            if write.rows.is_some() { Duplicates::Ambiguous } else { Duplicates::KeepFirst };
         let of_mask = Packing {
             table: write.target.name.clone(),
             owner: client_key(&write.owner),
@@ -29,11 +31,7 @@ impl Binder<'_> {
             required: Vec::new(),
             checks: Vec::new(),
             key: vec![0],
-            duplicates: if write.rows.is_some() {
-                Duplicates::Ambiguous
-            } else {
-                Duplicates::KeepFirst
-            },
+            duplicates,
         };
         if kind == PartKind::Mask {
             let mut rows = self.query(query, &Env::Root)?;
@@ -60,7 +58,7 @@ impl Binder<'_> {
             return Err(wrong("the table has no columns", Span::empty()));
         }
         let mut rows = self.rows_for(&write.target, query)?.cut();
-        self.number_values(&mut rows);
+        self.number_values(&mut rows, "number");
         let (assigned, hidden) = match write.origin {
             Origin::New(load) => {
                 let id = match self.signature {
@@ -101,18 +99,6 @@ impl Binder<'_> {
         Ok(rows)
     }
 
-    /// Orders the rows of `VALUES` as they are written.
-    fn number_values(&mut self, rows: &mut Rows) {
-        if let Relation::Values { columns, rows: values } = &mut rows.relation
-            && values.len() > 1
-        {
-            let id = self.plan.scalars.declare("number", Type::Int);
-            columns.push(id);
-            (0..).zip(values).for_each(|(number, row)| row.push(self.constant(number, Type::Int)));
-            rows.order.push(SortKey::ascending(id));
-        }
-    }
-
     /// Removes the last columns of some rows, and returns their values under these names.
     fn take_hidden(
         &mut self,
@@ -120,17 +106,11 @@ impl Binder<'_> {
         hidden: &[(&str, Type)],
     ) -> Binding<Vec<(String, NodeId)>> {
         let last = rows.columns.split_off(rows.columns.len().saturating_sub(hidden.len()));
-        if !last
-            .iter()
-            .map(|column| self.plan.scalars.column_type(column.id))
-            .eq(hidden.iter().map(|(_, ty)| *ty))
-        {
+        let types = last.iter().map(|column| self.plan.scalars.column_type(column.id));
+        if !types.eq(hidden.iter().map(|(_, ty)| *ty)) {
             return Err(wrong("the query lacks the ids of its rows", Span::empty()));
         }
-        Ok(last
-            .iter()
-            .zip(hidden)
-            .map(|(column, (name, _))| ((*name).to_owned(), self.read(column.id)))
-            .collect())
+        let names = hidden.iter().map(|(name, _)| (*name).to_owned());
+        Ok(names.zip(last.iter().map(|column| self.read(column.id))).collect())
     }
 }

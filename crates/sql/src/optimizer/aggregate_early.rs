@@ -9,7 +9,7 @@ use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars, Side};
 use cortado_types::{ColumnType, Type};
 
 use super::estimate::{Estimate, Statistics};
-use super::tree::{Columns, columns, reads_only, twin};
+use super::tree::{Columns, columns, reads_only};
 
 /// Fewer rows are joined sooner than a further stage begins.
 const FEWEST_ROWS: f64 = 100_000.0;
@@ -135,7 +135,7 @@ fn split(
             result.push((id, scalars.read(id)));
             continue;
         }
-        let column = twin(id, scalars);
+        let column = scalars.twin(id);
         partial.push((column, aggregate));
         // A count becomes a sum, which is null without rows.
         result.extend(scalars.zero_counts(std::slice::from_mut(last)));
@@ -143,7 +143,7 @@ fn split(
         if kind == AggregateKind::Count {
             kind = AggregateKind::Sum;
             if aggregate.arg.is_none() && early.is_optional {
-                let one = scalars.program.apply(Op::Number(1), Type::Int);
+                let one = scalars.integer(1);
                 value = scalars.program.apply(Op::Coalesce(value, one), Type::Int);
             }
         }

@@ -23,11 +23,8 @@ pub(super) fn apply(
     if let Relation::Join(join) = relation {
         let (left, right) = (inputs[0].rows, inputs[1].rows);
         let pays = |side, rows: f64, other: f64| {
-            let [own, others] = if side == Side::Left {
-                [&join.left, &join.right]
-            } else {
-                [&join.right, &join.left]
-            };
+            let (own, others) = (&join.left, &join.right);
+            let (own, others) = if side == Side::Left { (own, others) } else { (others, own) };
             let wider = || (width(own, scalars) / width(others, scalars)).max(1.0);
             join.keys.is_empty() || is_broadcast(rows, other, wider)
         };

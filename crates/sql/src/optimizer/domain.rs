@@ -8,9 +8,7 @@ use std::collections::BTreeMap;
 use cortado_expr::Op;
 use cortado_logical::{ColumnId, Join, JoinKey, JoinKind, Relation, Scalars};
 
-use super::tree::{
-    Columns, bottom_up, check_fuel, columns, correlated, definitions, redirect, twin,
-};
+use super::tree::{Columns, bottom_up, check_fuel, columns, correlated, definitions, redirect};
 use crate::SqlError;
 
 /// Most operators that are copied for the domains of one plan.
@@ -80,7 +78,7 @@ impl Domain<'_> {
         })?;
         // The ids keep their order, since it breaks ties.
         let new: BTreeMap<_, _> =
-            defined.into_iter().map(|column| (column, twin(column, self.scalars))).collect();
+            defined.into_iter().map(|column| (column, self.scalars.twin(column))).collect();
         bottom_up(&mut copy, &mut |operator| {
             redirect(operator, &new, self.scalars);
             definitions(operator).into_iter().for_each(|column| *column = new[column]);
@@ -100,7 +98,7 @@ impl Domain<'_> {
     }
 
     fn new_columns(&mut self) -> Vec<ColumnId> {
-        self.outer.iter().map(|column| twin(*column, self.scalars)).collect()
+        self.outer.iter().map(|column| self.scalars.twin(*column)).collect()
     }
 
     fn redirect(&mut self, relation: &mut Relation, carried: &[ColumnId]) {
@@ -123,7 +121,7 @@ impl Domain<'_> {
         match relation {
             Relation::Values { columns, rows } => {
                 let input = |row: Vec<_>| {
-                    let named: Vec<_> = columns.iter().map(|id| twin(*id, self.scalars)).collect();
+                    let named: Vec<_> = columns.iter().map(|id| self.scalars.twin(*id)).collect();
                     (Relation::unit().project(named.iter().copied().zip(row).collect()), named)
                 };
                 let inputs = rows.into_iter().map(input).collect();
@@ -184,11 +182,9 @@ impl Domain<'_> {
                 let mut projected = self.scalars.zero_counts(aggregates);
                 let (domain, all) = self.copy()?;
                 projected.extend(self.scalars.passed(all.iter().copied()));
-                let mut joined = domain.join(JoinKind::Left, relation, Vec::new());
-                if let Relation::Join(join) = &mut joined {
-                    join.keys = self.keys(&all, &carried);
-                }
-                return Ok((joined.project(projected), all));
+                let join = Join::new(JoinKind::Left, domain, relation, Vec::new());
+                let join = Join { keys: self.keys(&all, &carried), ..join };
+                return Ok((Relation::Join(Box::new(join)).project(projected), all));
             }
             Relation::Aggregate { keys, .. } => keys.extend(passed),
             _ => {}
@@ -204,12 +200,8 @@ impl Domain<'_> {
         let mut others = Vec::new();
         if is_full || self.is_correlated(&mut join.right) || !right_keys.is_disjoint(self.outer) {
             (join.right, others) = self.push(join.right.take())?;
-            let nodes: BTreeMap<_, _> = self
-                .outer
-                .iter()
-                .zip(&others)
-                .map(|(id, to)| (*id, self.scalars.read(*to)))
-                .collect();
+            let reads = others.iter().map(|to| self.scalars.read(*to));
+            let nodes = BTreeMap::from_iter(self.outer.iter().copied().zip(reads));
             for key in &mut join.keys {
                 key.right =
                     self.scalars.program.substitute(key.right, |id| nodes.get(&id).copied());

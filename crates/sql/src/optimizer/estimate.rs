@@ -228,12 +228,8 @@ impl Estimate {
         let mut shares = BTreeMap::<NodeId, f64>::new();
         for node in scalars.program.below(conditions.iter().copied()) {
             let equal = |value| {
-                let origin = self.origin(value, scalars);
-                if origin.range.is_some() {
-                    1.0 / origin.distinct
-                } else {
-                    EQUAL.max(1.0 / origin.distinct)
-                }
+                let Origin { distinct, range, .. } = self.origin(value, scalars);
+                if range.is_some() { 1.0 / distinct } else { EQUAL.max(1.0 / distinct) }
             };
             let share = match scalars.op(node) {
                 Op::And(left, right) => shares[left] * shares[right],

@@ -2,7 +2,6 @@
 
 use cortado_expr::{NodeId, Op, fuel};
 use cortado_logical::Scalars;
-use cortado_types::Type;
 
 use super::tree::{Columns, reads_only};
 
@@ -32,7 +31,7 @@ pub(super) fn implied(condition: NodeId, side: &Columns, scalars: &mut Scalars) 
         return None;
     }
     let mut combine = |nodes: Vec<NodeId>, op: fn(NodeId, NodeId) -> Op| {
-        nodes.into_iter().reduce(|all, node| scalars.program.apply(op(all, node), Type::Bool))
+        nodes.into_iter().reduce(|all, node| scalars.logic(op(all, node)))
     };
     let branches = branches.into_iter().filter_map(|branch| combine(branch, Op::And)).collect();
     combine(branches, Op::Or)

@@ -35,11 +35,8 @@ pub(super) fn apply(
         }
     }
     if !matches!(relation, Relation::Join(join) if is_movable(join, scalars)) {
-        let inputs: Vec<_> = relation
-            .inputs_mut()
-            .into_iter()
-            .map(|input| apply(input, scalars, statistics))
-            .collect();
+        let inputs = relation.inputs_mut().into_iter();
+        let inputs = Vec::from_iter(inputs.map(|input| apply(input, scalars, statistics)));
         return statistics.of(relation, &inputs, scalars);
     }
     let (mut subplans, mut conditions, mut open) = (Vec::new(), Vec::new(), vec![relation.take()]);

@@ -4,7 +4,6 @@
 
 use cortado_expr::{Comparison, Function, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
-use cortado_types::Type;
 
 use super::tree::{Columns, as_key, can_fail, columns, correlated, expressions, reads};
 
@@ -130,7 +129,7 @@ fn pull_as_keys(
         } else {
             Op::Compare(Comparison::Equal, key.left, right)
         };
-        conditions.push(scalars.program.apply(equal, Type::Bool));
+        conditions.push(scalars.logic(equal));
     }
     Some((input, conditions))
 }

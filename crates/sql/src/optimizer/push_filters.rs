@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use cortado_expr::{Comparison, NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Join, JoinKind, Relation, Scalars};
-use cortado_types::Type;
 
 use super::factor_disjunctions::{conjuncts, implied};
 use super::tree::{Columns, as_key, columns, reads_only, rejects_nulls};
@@ -158,7 +157,7 @@ fn push_join(
         above.remove(at);
         join.kind = if is_set { JoinKind::Semi } else { JoinKind::Anti };
         let mut projected = scalars.passed(join.left.columns());
-        projected.push((mark, scalars.program.apply(Op::Number(is_set.into()), Type::Bool)));
+        projected.push((mark, scalars.logic(Op::Number(is_set.into()))));
         return push(Relation::Join(join).project(projected), above, scalars, version);
     }
     if join.kind == JoinKind::Left

@@ -11,7 +11,7 @@ pub(super) type Columns = BTreeSet<ColumnId>;
 
 /// Fails if the budget of steps is spent.
 pub(super) fn check_fuel() -> Result<(), SqlError> {
-    fuel::check().map_err(|stopped| SqlError::new(stopped.to_string(), None))
+    Ok(fuel::check()?)
 }
 
 pub(super) fn columns(relation: &Relation) -> Columns {
@@ -28,11 +28,8 @@ pub(super) fn expressions(relation: &mut Relation) -> Vec<&mut NodeId> {
         Relation::Filter { conditions, .. } => conditions.iter_mut().collect(),
         Relation::Project { columns, .. } => columns.iter_mut().map(|(_, node)| node).collect(),
         Relation::Aggregate { keys, aggregates, .. } => {
-            let arguments = aggregates.iter_mut().flat_map(|(_, aggregate)| {
-                aggregate
-                    .arg
-                    .iter_mut()
-                    .chain(aggregate.order.iter_mut().map(|order| &mut order.node))
+            let arguments = aggregates.iter_mut().flat_map(|(_, own)| {
+                own.arg.iter_mut().chain(own.order.iter_mut().map(|order| &mut order.node))
             });
             keys.iter_mut().map(|(_, node)| node).chain(arguments).collect()
         }
@@ -100,7 +97,7 @@ pub(super) fn definitions(relation: &mut Relation) -> Vec<&mut ColumnId> {
 }
 
 /// Calls `visit` for every operator, inputs first.
-pub(super) fn bottom_up(relation: &mut Relation, visit: &mut impl FnMut(&mut Relation)) {
+pub(super) fn bottom_up(relation: &mut Relation, visit: &mut dyn FnMut(&mut Relation)) {
     for input in relation.inputs_mut() {
         bottom_up(input, visit);
     }
@@ -137,11 +134,6 @@ pub(super) fn redirect(
     for column in references(relation) {
         *column = to.get(column).copied().unwrap_or(*column);
     }
-}
-
-/// A new column with the name and type of another.
-pub(super) fn twin(column: ColumnId, scalars: &mut Scalars) -> ColumnId {
-    scalars.declare(scalars.name(column).to_owned(), scalars.column_type(column))
 }
 
 pub(super) fn reads_only(node: NodeId, columns: &Columns, scalars: &Scalars) -> bool {

@@ -111,14 +111,12 @@ impl Block<'_, '_> {
     fn joined_texts(&mut self, text: NodeId, separator: NodeId, rows: Collected) -> Compiled {
         let types = [text, separator].map(|node| self.binder.ty(node));
         if let Some(ty) = types.into_iter().find(|ty| *ty != Type::Text) {
-            return Err(format!(
-                "'string_agg' can't be applied to {ty:#}; expected a text, as in x::text"
-            )
-            .into());
+            let message =
+                format!("'string_agg' can't be applied to {ty:#}; expected a text, as in x::text");
+            return Err(message.into());
         }
         let scalars = &mut self.binder.plan.scalars;
-        let is_null = scalars.logic(Op::IsNull(text));
-        let has_text = scalars.logic(Op::Not(is_null));
+        let has_text = scalars.is_not_null(text);
         let filter = rows.filter.map_or(has_text, |filter| scalars.only_if(filter, has_text));
         let separator = self.binder.compiler().or_empty(separator);
         let texts = self.collected(text, &Collected { filter: Some(filter), ..rows })?;

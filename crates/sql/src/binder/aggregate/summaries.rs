@@ -40,9 +40,7 @@ impl Block<'_, '_> {
         for arg in call.exactly::<2>()? {
             let number = self.value(arg)?;
             let number = self.filtered(number, None, call, true)?;
-            floats.push(
-                self.binder.converted(number, Type::Float).map_err(|why| wrong(why, call.at))?,
-            );
+            floats.push(self.binder.converted_at(number, Type::Float, call.at)?);
         }
         Ok(self.binder.compiler().kernel("float_pair", &floats))
     }
