@@ -1,7 +1,6 @@
 //! What the statements say that change tables. Expressions are texts whose syntax is checked.
 
 use cortado_logical::{Check, Constraints};
-use cortado_types::Language;
 use serde::{Deserialize, Serialize};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
@@ -201,8 +200,7 @@ impl Change {
 /// Whether an expression may name a column or a table. It errs toward yes.
 fn has_names(text: &str) -> bool {
     use Keyword::{AND, FALSE, IS, NOT, NULL, OR, TRUE};
-    let Ok(mut tokens) = syntax::tokens(text, Language::default()) else { return true };
-    tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
+    let Ok(tokens) = syntax::words(text) else { return true };
     let token = |at: Option<usize>| Some(&tokens.get(at?)?.token);
     tokens.iter().enumerate().any(|(at, spanned)| {
         let Token::Word(word) = &spanned.token else { return false };

@@ -8,13 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use cortado_expr::fuel::{self, Budget};
 use cortado_expr::identifier;
 use cortado_logical::Check;
-use cortado_types::{Field, Language, SqlState};
+use cortado_types::{Field, SqlState};
 use sqlparser::tokenizer::{Location, Token};
 
 use crate::binder::checks::bind_check;
-use crate::cursor::Cursor;
 use crate::error::SqlError;
-use crate::syntax;
+use crate::syntax::{self, Offsets};
 
 /// Most constraints of a table or a stream. Each write plans them all.
 const CHECKS: usize = 128;
@@ -73,28 +72,26 @@ pub fn respelled(
         };
         bind_check(&check, "", new).map(|_| check)
     };
-    fuel::run(Budget::NEW, respell).map_err(|stopped| SqlError::new(stopped.to_string(), None))?
+    fuel::run(Budget::NEW, respell)?
 }
 
 /// Replaces the names that begin at some places, with all their dotted parts.
 fn with_names(text: &str, names: &BTreeMap<Location, &str>) -> Result<String, SqlError> {
-    let tokens = syntax::tokens(text, Language::V2)?;
-    let mut tokens =
-        tokens.iter().filter(|next| !matches!(next.token, Token::Whitespace(_))).peekable();
-    let (mut rest, mut new) = (Cursor::new(text), String::new());
+    let mut tokens = syntax::words(text)?.into_iter().peekable();
+    let (offsets, mut done, mut new) = (Offsets::of(text), 0, String::new());
     while let Some(first) = tokens.next() {
         let Some(name) = names.get(&first.span.start) else { continue };
-        let mut last = first;
+        let mut end = first.span.end;
         while tokens.next_if(|next| next.token == Token::Period).is_some() {
-            last = tokens.next().unwrap_or(last);
+            end = tokens.next().map_or(end, |last| last.span.end);
         }
-        new += rest.advance(first.span.start);
-        rest.advance(last.span.end);
+        new += &text[done..offsets.at(first.span.start)];
+        done = offsets.at(end);
         // A name in quotes may touch a keyword.
         let is_word = |c: char| c.is_alphanumeric() || c == '_';
         new.extend(new.ends_with(is_word).then_some(' '));
         new.push_str(&identifier(name));
-        new.extend(rest.text.starts_with(is_word).then_some(' '));
+        new.extend(text[done..].starts_with(is_word).then_some(' '));
     }
-    Ok(new + rest.text)
+    Ok(new + &text[done..])
 }

@@ -61,12 +61,8 @@ impl Description {
                 .iter()
                 .filter(|old| **old != name)
                 .map(|old| format!(" AS {}", identifier(old)));
-            let whole = format!(
-                "{}.{}{}",
-                identifier(&schema),
-                identifier(&name),
-                String::from_iter(alias)
-            );
+            let (schema, alias) = (identifier(&schema), String::from_iter(alias));
+            let whole = format!("{schema}.{}{alias}", identifier(&name));
             edits.insert(offsets.at(span.start), (offsets.at(span.end), whole));
         }
         let (mut text, mut done) = (String::new(), 0);
@@ -83,26 +79,19 @@ impl Description {
 /// # Errors
 /// What the catalog lacks, or what is wrong.
 pub fn describe(work: &Work, catalog: &Catalog) -> Result<Description, Unprepared> {
-    let described = |(plan, found): (Logical, Findings)| Description {
-        mentions: found.mentions,
-        declared: declared(&plan),
-        parameters: plan
-            .scalars
-            .program
-            .remarks
-            .parameters
-            .values()
-            .filter_map(|(place, ty)| Some((*place, (*ty)?)))
-            .collect(),
-        columns: plan
-            .outputs
-            .into_iter()
-            .flat_map(|output| output.select)
-            .map(|(name, id)| (name, plan.scalars.column_type(id)))
-            .collect(),
+    let described = |(plan, found): (Logical, Findings)| {
+        let open = plan.scalars.program.remarks.parameters.values();
+        let selected = plan.outputs.iter().flat_map(|output| &output.select);
+        Description {
+            mentions: found.mentions,
+            declared: declared(&plan),
+            parameters: open.filter_map(|(place, ty)| Some((*place, (*ty)?))).collect(),
+            columns: selected
+                .map(|(name, id)| (name.clone(), plan.scalars.column_type(*id)))
+                .collect(),
+        }
     };
-    fuel::run(Budget::NEW, || bind(work, catalog).map(described))
-        .map_err(|stopped| SqlError::new(stopped.to_string(), None))?
+    fuel::run(Budget::NEW, || bind(work, catalog).map(described)).map_err(SqlError::from)?
 }
 
 fn declared(plan: &Logical) -> BTreeMap<usize, Declared> {

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use cortado_expr::{PERFORMED, is_set_function};
-use cortado_types::{Language, SqlState};
+use cortado_types::SqlState;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
 
@@ -128,9 +128,8 @@ impl<'t> Effects<'t> {
     pub fn of(text: &'t str, is_statement: bool) -> Result<Self, SqlError> {
         let (mut all, offsets) =
             (Self { text, calls: Vec::new(), selects: Vec::new() }, Offsets::of(text));
-        let tokens = syntax::tokens(text, Language::default())?.into_iter();
-        let words = tokens.filter(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
-        let words: Vec<Word> = words
+        let words: Vec<Word> = syntax::words(text)?
+            .into_iter()
             .map(|own| (own.token, offsets.at(own.span.start)..offsets.at(own.span.end)))
             .collect();
         let (mut level, mut outer, mut with_end) = (Level::default(), Vec::new(), 0);
@@ -252,22 +251,10 @@ impl<'t> Effects<'t> {
             }
             _ => None,
         };
-        let arguments = words[open].1.end..if close == open + 1 {
-            words[open].1.end
-        } else {
-            words[close - 1].1.end
-        };
-        let select = level.select;
-        self.calls.push(EffectCall {
-            effect,
-            name,
-            literal,
-            value: None,
-            arguments,
-            select,
-            is_item,
-            with_end,
-        });
+        let (arguments, select) = (words[open].1.end..words[close - 1].1.end, level.select);
+        let call =
+            EffectCall { effect, name, literal, value: None, arguments, select, is_item, with_end };
+        self.calls.push(call);
     }
 
     /// The text with the values of its calls. One that is not performed is null.
@@ -317,21 +304,17 @@ impl<'t> Effects<'t> {
                            move these into a subquery";
             return Err(SqlError::new(message, None).coded(SqlState::UNSUPPORTED));
         }
+        let with = || self.part(0..call.with_end);
         if !select.has_from {
-            let alone = || {
-                format!("{} {}", self.part(0..call.with_end), self.part(select.start..select.end))
-            };
+            let alone = || format!("{} {}", with(), self.part(select.start..select.end));
             return Ok(Reach::Once((!select.is_outermost).then(|| Query::generated(alone()))));
         }
-        let (with, rows) = (
-            self.part(0..call.with_end),
-            self.part(select.start..select.order.unwrap_or(select.end)),
-        );
+        let rows = self.part(select.start..select.order.unwrap_or(select.end));
         let order = select
             .order
             .filter(|_| !select.has_foreign_order)
             .map(|start| self.part(start..select.end) + "\n");
-        let count = format!("{with} SELECT count(*) FROM ({rows}\n) AS numbered");
+        let count = format!("{} SELECT count(*) FROM ({rows}\n) AS numbered", with());
         Ok(Reach::Rows(Query::generated(count), order.unwrap_or_default()))
     }
 }

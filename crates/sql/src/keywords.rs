@@ -12,6 +12,11 @@ pub(crate) const fn keyword_of(token: &Token) -> Keyword {
     if let Token::Word(word) = token { word.keyword } else { NoKeyword }
 }
 
+/// Whether a token is more than a blank or a comment.
+pub(crate) const fn is_significant(token: &Token) -> bool {
+    !matches!(token, Token::Whitespace(_))
+}
+
 /// Makes a name of a keyword.
 pub(crate) const fn unreserve(token: &mut Token) {
     if let Token::Word(word) = token {
@@ -22,7 +27,7 @@ pub(crate) const fn unreserve(token: &mut Token) {
 /// Makes a name of each such word whose neighbours show that it begins no clause.
 pub(crate) fn unreserve_names(tokens: &mut [TokenWithSpan]) {
     let tokens = tokens.iter_mut().map(|placed| &mut placed.token);
-    let mut tokens = tokens.filter(|token| !matches!(token, Token::Whitespace(_))).peekable();
+    let mut tokens = tokens.filter(|token| is_significant(token)).peekable();
     let mut before = &Token::SemiColon;
     while let Some(token) = tokens.next() {
         if is_name(before, keyword_of(token), tokens.peek().map_or(&Token::EOF, |next| &**next)) {

@@ -6,6 +6,8 @@ use cortado_expr::Metered;
 use cortado_types::Language;
 use sqlparser::tokenizer::{Token, Tokenizer};
 
+use crate::keywords::is_significant;
+
 /// Only so many bytes of a script are read.
 pub const OUTLINE_BYTES: usize = 16 << 10;
 
@@ -20,15 +22,14 @@ pub fn outline(script: &str, at: usize) -> String {
     let (start, mut tokens) = (&script[..script.floor_char_boundary(OUTLINE_BYTES)], Vec::new());
     let read = Tokenizer::new(&Metered::new(&[], Language::default()), start)
         .tokenize_with_location_into_buf(&mut tokens);
-    let is_blank = |token: &Token| matches!(token, Token::Whitespace(_));
     let statements = tokens.split(|spanned| spanned.token == Token::SemiColon);
     let mut statements =
-        statements.filter(|tokens| !tokens.iter().all(|spanned| is_blank(&spanned.token)));
+        statements.filter(|tokens| tokens.iter().any(|spanned| is_significant(&spanned.token)));
     let mut text = String::new();
     for spanned in statements.nth(at).unwrap_or_default() {
         let begin = text.len();
         match &spanned.token {
-            token if is_blank(token) => {
+            Token::Whitespace(_) => {
                 text.extend((!text.is_empty() && !text.ends_with(' ')).then_some(' '))
             }
             // A text never fails to grow.

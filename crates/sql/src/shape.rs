@@ -1,12 +1,12 @@
 //! The shape of a query: its text with parameters in the place of the literals that it compares something with. Queries that
 //! differ only in these share a plan.
 
-use cortado_types::Language;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
 
-use crate::cursor::Cursor;
-use crate::{Parameter, Query, syntax};
+use crate::keywords::keyword_of;
+use crate::syntax::{self, Offsets};
+use crate::{Parameter, Query};
 
 const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword::CUBE];
 
@@ -23,14 +23,14 @@ const GROUPING_SETS: [Keyword; 3] = [Keyword::GROUPING, Keyword::ROLLUP, Keyword
 pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
     // A query without literals needs no tokens.
     query.text.find(|c: char| c == '\'' || c.is_ascii_digit())?;
-    let mut tokens = syntax::tokens(&query.text, Language::default()).ok()?;
-    tokens.retain(|spanned| !matches!(spanned.token, Token::Whitespace(_)));
-    let mut rest = Cursor::new(&query.text);
+    let tokens = syntax::words(&query.text).ok()?;
+    let (offsets, mut done) = (Offsets::of(&query.text), 0);
     let (mut text, mut values) = (String::new(), Vec::new());
     for (at, spanned) in tokens.iter().enumerate() {
         let before = |back| at.checked_sub(back).map(|at| &tokens[at].token);
+        let keyword = |back| before(back).map(keyword_of);
         let is_compared = before(1).is_some_and(compares)
-            || is(before(1), Keyword::AND) && is(before(3), Keyword::BETWEEN);
+            || (keyword(3), keyword(1)) == (Some(Keyword::BETWEEN), Some(Keyword::AND));
         let stands_alone = tokens
             .get(at + 1)
             .is_none_or(|next| matches!(next.token, Token::RParen | Token::Word(_)));
@@ -43,24 +43,20 @@ pub fn shape(query: &Query) -> Option<(Query, Vec<Parameter>)> {
             Token::Number(digits, false) => Parameter::Number(digits.clone()),
             _ => continue,
         });
-        text += rest.advance(spanned.span.start);
-        rest.advance(spanned.span.end);
+        text += &query.text[done..offsets.at(spanned.span.start)];
+        done = offsets.at(spanned.span.end);
         // A name can contain a dollar sign, and a parameter letters.
         let blank = |is_needed| if is_needed { " " } else { "" };
         let left = blank(text.ends_with(char::is_alphanumeric));
-        let right = blank(rest.text.starts_with(|c: char| !c.is_whitespace() && c != ')'));
+        let right = blank(query.text[done..].starts_with(|c: char| !c.is_whitespace() && c != ')'));
         text += &format!("{left}${}{right}", values.len());
     }
-    (!values.is_empty()).then(|| (Query::generated(text + rest.text), values))
+    (!values.is_empty()).then(|| (Query::generated(text + &query.text[done..]), values))
 }
 
 fn compares(token: &Token) -> bool {
     matches!(token, Token::Eq | Token::Neq | Token::Lt | Token::LtEq | Token::Gt | Token::GtEq)
-        || is(Some(token), Keyword::BETWEEN)
-}
-
-fn is(token: Option<&Token>, keyword: Keyword) -> bool {
-    matches!(token, Some(Token::Word(word)) if word.keyword == keyword)
+        || keyword_of(token) == Keyword::BETWEEN
 }
 
 #[cfg(test)]

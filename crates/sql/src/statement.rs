@@ -21,6 +21,7 @@ use cortado_expr::Metered;
 use cortado_expr::fuel::{self, Budget};
 use cortado_protocol::catalog::ObjectKind;
 use cortado_types::{Language, SqlState};
+use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
@@ -31,6 +32,7 @@ use crate::constraints::NewIndex;
 use crate::definitions::{NewStream, NewView, Shown, StreamChange, ViewChange};
 use crate::error::{Place, SqlError};
 use crate::grants::{Destination, Grant, RoleChange, SchemaChange};
+use crate::keywords::{is_significant, keyword_of};
 use crate::query::Query;
 use crate::sequences::SequenceOptions;
 use crate::syntax::{self, STATEMENT_BYTES};
@@ -372,9 +374,7 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
             let heeded = unheeded::check_clauses(&tokens);
             syntax::query(tokens, Language::default()).and(heeded)
         };
-        fuel::run(Budget::NEW, check)
-            .map_err(|stopped| SqlError::new(stopped.to_string(), None))?
-            .map_err(|error| piece.placed(error))?;
+        fuel::run(Budget::NEW, check)?.map_err(|error| piece.placed(error))?;
     }
     let parse = || {
         let tokens = syntax::tokens(&cut.text, Language::default())?;
@@ -383,7 +383,7 @@ pub fn parse(script: &str) -> Result<Vec<Statement>, SqlError> {
         let statements = tokens.split(|token| token.token == Token::SemiColon);
         statements.filter_map(|tokens| script.statement(tokens).transpose()).collect()
     };
-    fuel::run(Budget::NEW, parse).map_err(|stopped| SqlError::new(stopped.to_string(), None))?
+    fuel::run(Budget::NEW, parse)?
 }
 
 /// The name that a text such as `billing."Prices"` stands for.
@@ -417,18 +417,18 @@ impl Script<'_> {
         offset(start)..offset(end)
     }
 
+    fn part(&self, start: Location, end: Location) -> &str {
+        self.text.get(self.between(start, end)).unwrap_or_default()
+    }
+
     /// `None` if there are only blanks and comments.
     fn statement(&self, tokens: &[TokenWithSpan]) -> Result<Option<Statement>, SqlError> {
-        let mut words = tokens.iter().filter(|token| !matches!(token.token, Token::Whitespace(_)));
+        let mut words = tokens.iter().filter(|token| is_significant(&token.token));
         let Some(first) = words.next() else { return Ok(None) };
         let end = words.next_back().unwrap_or(first).span.end;
         let bytes = self.between(first.span.start, end);
-        let list = self
-            .cut
-            .lists
-            .range((bytes.start, 0)..)
-            .next()
-            .filter(|((start, _), _)| bytes.contains(start));
+        let next = self.cut.lists.range((bytes.start, 0)..).next();
+        let list = next.filter(|((start, _), _)| bytes.contains(start));
         let (listed, pieces) =
             list.map_or((0, &[][..]), |((start, end), pieces)| (end - start, pieces));
         if bytes.len() > STATEMENT_BYTES + listed {
@@ -466,18 +466,24 @@ impl Script<'_> {
         });
         statement.map_err(|problem| match problem {
             Problem::Syntax(error) => syntax::error(error, Place::of(end)),
-            Problem::Unsupported(message, at) => {
-                SqlError::new(message, Place::of(at)).coded(SqlState::UNSUPPORTED)
-            }
-            Problem::Other(message, at) => SqlError::new(message, Place::of(at)),
+            Problem::Refused(error) => error,
         })
     }
 }
 
 enum Problem {
     Syntax(ParserError),
-    Unsupported(String, Location),
-    Other(String, Location),
+    Refused(SqlError),
+}
+
+type Parsed<T> = Result<T, Problem>;
+
+fn unsupported(message: impl Into<String>, at: Location) -> Problem {
+    Problem::Refused(SqlError::at(SqlState::UNSUPPORTED, message, at))
+}
+
+fn wrong(message: impl Into<String>, at: Location) -> Problem {
+    Problem::Refused(SqlError::new(message, Place::of(at)))
 }
 
 impl From<ParserError> for Problem {
@@ -503,10 +509,11 @@ impl<'s> Reader<'s> {
         self.parser.parse_keywords(words)
     }
 
-    fn statement(&mut self) -> Result<Statement, Problem> {
-        Ok(if let Some(statement) = self.changing_with()? {
-            statement
-        } else if self.is_at_query() {
+    fn statement(&mut self) -> Parsed<Statement> {
+        if let Some(statement) = self.changing_with()? {
+            return Ok(statement);
+        }
+        Ok(if self.is_at_query() {
             Statement::Query(self.query()?)
         } else if self.takes(&[Keyword::EXPLAIN]) {
             Statement::Explain { analyze: self.takes(&[Keyword::ANALYZE]), query: self.query()? }
@@ -514,27 +521,36 @@ impl<'s> Reader<'s> {
             Statement::Describe(self.query_or_table()?)
         } else if self.takes(&[Keyword::COPY]) {
             self.copy()?
-        } else if let Some(statement) = self.about_grants()? {
-            statement
-        } else if let Some(statement) = self.about_tables()? {
-            statement
-        } else if let Some(statement) = self.about_constraints()? {
-            statement
-        } else if let Some(statement) = self.about_sequences()? {
-            statement
-        } else if let Some(statement) = self.about_snapshots()? {
-            statement
-        } else if let Some(statement) = self.about_tuning()? {
-            statement
-        } else if let Some(statement) = self.about_rows()? {
-            statement
-        } else if let Some(statement) = self.about_cursors()? {
-            statement
-        } else if let Some(statement) = self.about_streams()? {
-            statement
         } else {
-            self.about_session()?.ok_or_else(|| self.unsupported())?
+            let subjects = [
+                Self::about_grants,
+                Self::about_tables,
+                Self::about_constraints,
+                Self::about_sequences,
+                Self::about_snapshots,
+                Self::about_tuning,
+                Self::about_rows,
+                Self::about_cursors,
+                Self::about_streams,
+                Self::about_session,
+            ];
+            let read = subjects.into_iter().find_map(|about| about(self).transpose());
+            read.ok_or_else(|| self.unknown_statement())??
         })
+    }
+
+    /// The token so many places ahead.
+    fn peek(&self, ahead: usize) -> &Token {
+        &self.parser.peek_nth_token_ref(ahead).token
+    }
+
+    /// What `read` finds behind these words, if they follow.
+    fn after<T>(
+        &mut self,
+        words: &[Keyword],
+        read: fn(&mut Self) -> Parsed<T>,
+    ) -> Parsed<Option<T>> {
+        self.takes(words).then(|| read(self)).transpose()
     }
 
     fn here(&self) -> Location {
@@ -552,21 +568,18 @@ impl<'s> Reader<'s> {
         }
     }
 
-    fn expected<T>(&self, what: &str) -> Result<T, Problem> {
+    fn expected<T>(&self, what: &str) -> Parsed<T> {
         Ok(self.parser.expected_ref(what, self.parser.peek_token_ref())?)
     }
 
     /// A name, which is in lower case unless it has quotes.
-    fn folded_name(&mut self) -> Result<String, Problem> {
+    fn folded_name(&mut self) -> Parsed<String> {
         let name = self.parser.parse_identifier()?;
         Ok(if name.quote_style.is_some() { name.value } else { name.value.to_lowercase() })
     }
 
     /// Reads a list in parentheses.
-    fn list(
-        &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<(), Problem>,
-    ) -> Result<(), Problem> {
+    fn list(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
         self.parser.expect_token(&Token::LParen)?;
         loop {
             item(self)?;
@@ -581,10 +594,7 @@ impl<'s> Reader<'s> {
     }
 
     /// Reads items that commas separate.
-    fn several<T>(
-        &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<T, Problem>,
-    ) -> Result<Vec<T>, Problem> {
+    fn several<T>(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
         let mut items = vec![item(self)?];
         while self.parser.consume_token(&Token::Comma) {
             items.push(item(self)?);
@@ -592,8 +602,17 @@ impl<'s> Reader<'s> {
         Ok(items)
     }
 
+    /// Names with periods between them.
+    fn dotted(&mut self, spell: fn(Ident) -> String) -> Parsed<Vec<String>> {
+        let mut parts = vec![spell(self.parser.parse_identifier()?)];
+        while self.parser.consume_token(&Token::Period) {
+            parts.push(spell(self.parser.parse_identifier()?));
+        }
+        Ok(parts)
+    }
+
     /// The names in parentheses, if there are any.
-    fn column_names(&mut self) -> Result<Vec<String>, Problem> {
+    fn column_names(&mut self) -> Parsed<Vec<String>> {
         let list = |parser: &mut Parser<'_>| {
             parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)
         };
@@ -604,41 +623,42 @@ impl<'s> Reader<'s> {
     fn fragment<T>(
         &mut self,
         parse: impl FnOnce(&mut Parser<'s>) -> Result<T, ParserError>,
-    ) -> Result<String, Problem> {
+    ) -> Parsed<String> {
         let start = self.here();
         parse(&mut self.parser)?;
         self.parser.prev_token();
-        let bytes = self.script.between(start, self.parser.next_token().span.end);
-        Ok(self.script.text.get(bytes).unwrap_or_default().to_owned())
+        let end = self.parser.next_token().span.end;
+        Ok(self.script.part(start, end).to_owned())
+    }
+
+    fn expression(&mut self) -> Parsed<String> {
+        self.fragment(Parser::parse_expr)
     }
 
     /// Fails if the next word is one of these.
-    fn refuse(&self, words: &[Keyword], advice: &str) -> Result<(), Problem> {
-        match words.iter().find(|word| self.parser.peek_keyword(**word)) {
-            Some(word) => Err(Problem::Unsupported(
-                format!("{word:?} is not supported; {advice}"),
-                self.here(),
-            )),
-            None => Ok(()),
+    fn refuse(&self, words: &[Keyword], advice: &str) -> Parsed<()> {
+        let word = keyword_of(self.peek(0));
+        if words.contains(&word) {
+            return Err(unsupported(format!("{word:?} is not supported; {advice}"), self.here()));
         }
+        Ok(())
     }
 
     fn is_at_query(&self) -> bool {
         use Keyword::{FROM, SELECT, VALUES, WITH};
-        [SELECT, WITH, FROM, VALUES].into_iter().any(|word| self.parser.peek_keyword(word))
-            || self.parser.peek_token_ref().token == Token::LParen
+        matches!(keyword_of(self.peek(0)), SELECT | WITH | FROM | VALUES)
+            || *self.peek(0) == Token::LParen
     }
 
-    fn unsupported(&self) -> Problem {
+    fn unknown_statement(&self) -> Problem {
         let [first, second] = [0, 1].map(|at| self.parser.peek_nth_token(at));
-        if matches!(&second.token, Token::Word(word) if word.keyword == Keyword::OR)
-            && self.parser.peek_keyword(Keyword::CREATE)
-        {
+        let verb = keyword_of(&first.token);
+        if (verb, keyword_of(&second.token)) == (Keyword::CREATE, Keyword::OR) {
             let message = "CREATE OR REPLACE is not supported here; it takes TABLE, VIEW or MATERIALIZED VIEW";
-            return Problem::Unsupported(message.to_owned(), first.span.start);
+            return unsupported(message, first.span.start);
         }
         let has_object = [Keyword::CREATE, Keyword::DROP, Keyword::SHOW, Keyword::ALTER];
-        let what = match has_object.into_iter().any(|word| self.parser.peek_keyword(word)) {
+        let what = match has_object.contains(&verb) {
             true => format!("{} {}", first.token, second.token),
             false => first.token.to_string(),
         };
@@ -647,13 +667,11 @@ impl<'s> Reader<'s> {
              UPDATE, DELETE FROM, MERGE INTO, TRUNCATE, BEGIN, COMMIT, ROLLBACK, VACUUM, REFRESH, SET, GRANT, REVOKE, or CREATE, ALTER, \
              DROP or SHOW of a table, a stream, a view, a snapshot, a schema or a role"
         );
-        match first.token {
-            Token::Word(word) if word.keyword != Keyword::NoKeyword => {
-                Problem::Unsupported(message, first.span.start)
+        match verb {
+            Keyword::NoKeyword => {
+                ParserError::ParserError(format!("{message}{}", first.span.start)).into()
             }
-            _ => {
-                Problem::Syntax(ParserError::ParserError(format!("{message}{}", first.span.start)))
-            }
+            _ => unsupported(message, first.span.start),
         }
     }
 
@@ -661,28 +679,19 @@ impl<'s> Reader<'s> {
     fn text_of<T>(
         &mut self,
         parse: impl FnOnce(&mut Parser<'s>) -> Result<T, ParserError>,
-    ) -> Result<Query, Problem> {
-        let start = self.parser.peek_token_ref().span.start;
+    ) -> Parsed<Query> {
+        let start = self.here();
         parse(&mut self.parser)?;
-        let next = self.parser.peek_token_ref();
-        let end = if next.token == Token::EOF { self.end } else { next.span.start };
-        Ok(Query {
-            text: self
-                .script
-                .text
-                .get(self.script.between(start, end))
-                .unwrap_or_default()
-                .trim_end()
-                .to_owned(),
-            place: Place::of(start),
-        })
+        let end = if *self.peek(0) == Token::EOF { self.end } else { self.here() };
+        let text = self.script.part(start, end).trim_end().to_owned();
+        Ok(Query { text, place: Place::of(start) })
     }
 
-    fn query(&mut self) -> Result<Query, Problem> {
+    fn query(&mut self) -> Parsed<Query> {
         self.text_of(Parser::parse_query)
     }
 
-    fn query_or_table(&mut self) -> Result<Query, Problem> {
+    fn query_or_table(&mut self) -> Parsed<Query> {
         const BEFORE: &str = "FROM ";
         if self.is_at_query() {
             return self.query();

@@ -7,7 +7,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use crate::error::{Place, SqlError};
-use crate::keywords::unreserve_names;
+use crate::keywords::{is_significant, unreserve_names};
 use crate::tokens::join_literals;
 
 /// Longest statement, in bytes.
@@ -21,15 +21,20 @@ const DEPTH: usize = 64;
 /// The tokens of a text.
 pub fn tokens(text: &str, language: Language) -> Result<Vec<TokenWithSpan>, SqlError> {
     let tokens = Tokenizer::new(&Metered::new(&[], language), text).tokenize_with_location();
-    let tokens = tokens.map_err(|error| {
-        SqlError::new(error.message, Place::of(error.location)).coded(SqlState::SYNTAX)
-    })?;
+    let tokens = tokens.map_err(|why| SqlError::at(SqlState::SYNTAX, why.message, why.location))?;
     if language == Language::V1 {
         return Ok(tokens);
     }
     let mut tokens = join_literals(tokens)?;
     unreserve_names(&mut tokens);
     Ok(tokens)
+}
+
+/// The same without blanks and comments, in the newest language.
+pub(crate) fn words(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
+    let mut words = tokens(text, Language::default())?;
+    words.retain(|word| is_significant(&word.token));
+    Ok(words)
 }
 
 /// Finds the bytes at which the tokens of a text lie.
@@ -60,7 +65,7 @@ pub(super) fn parser(
 ) -> Result<Parser<'_>, SqlError> {
     if let Some(last) = tokens.iter().filter(|token| is_operator(&token.token)).nth(OPERATORS) {
         let message = format!("a statement has at most {OPERATORS} keywords and operators");
-        return Err(SqlError::new(message, Place::of(last.span.start)).coded(SqlState::LIMIT));
+        return Err(SqlError::at(SqlState::LIMIT, message, last.span.start));
     }
     Ok(Parser::new(dialect).with_recursion_limit(DEPTH).with_tokens_with_locations(tokens))
 }
@@ -76,11 +81,8 @@ pub(super) fn expect_end(parser: &Parser<'_>) -> Result<(), ParserError> {
 /// The parser writes the place into its message. `end` is the place of an error at the end of the text.
 pub(super) fn error(error: ParserError, end: Option<Place>) -> SqlError {
     let (ParserError::TokenizerError(message) | ParserError::ParserError(message)) = error else {
-        return SqlError::new(
-            format!("the statement is nested more than {DEPTH} levels deep"),
-            None,
-        )
-        .coded(SqlState::LIMIT);
+        let message = format!("the statement is nested more than {DEPTH} levels deep");
+        return SqlError::new(message, None).coded(SqlState::LIMIT);
     };
     let placed = message.rsplit_once(" at Line: ").and_then(|(message, place)| {
         let (line, column) = place.split_once(", Column: ")?;
@@ -112,10 +114,8 @@ pub(crate) fn expression(text: &str) -> Result<ast::Expr, SqlError> {
     let tokens = tokens(text, Language::V2)?;
     let dialect = Metered::new(&tokens, Language::V2);
     let mut parser = parser(&dialect, tokens)?;
-    parser
-        .parse_expr()
-        .and_then(|expr| expect_end(&parser).map(|()| expr))
-        .map_err(|problem| error(problem, None))
+    let expr = parser.parse_expr().and_then(|expr| expect_end(&parser).map(|()| expr));
+    expr.map_err(|problem| error(problem, None))
 }
 
 /// The name in `AT (SNAPSHOT => 'name')`.

@@ -2,24 +2,21 @@
 
 use std::ops::RangeInclusive;
 
-use cortado_expr::CompileError;
 use cortado_types::SqlState;
 use cortado_types::interval::Interval;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use crate::error::{Place, SqlError};
-use crate::keywords::keyword_of;
+use crate::error::SqlError;
+use crate::keywords::{is_significant, keyword_of};
 
 /// Makes plain literals of `1_000`, `0b11`, `0o17`, `0x1F`, and of a text that goes on in the next line.
 pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>, SqlError> {
     let mut joined: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for mut next in tokens {
         let span = next.span;
-        let wrong = |why: CompileError| {
-            SqlError::new(format!("syntax error: {why}"), Place::of(span.start))
-                .coded(SqlState::SYNTAX)
-        };
+        let wrong =
+            |why| SqlError::at(SqlState::SYNTAX, format!("syntax error: {why}"), span.start);
         match &mut next.token {
             Token::Whitespace(_) => {
                 joined.push(next);
@@ -52,13 +49,12 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
             _ => {}
         }
         split_name(&mut joined, &next.token);
-        if let Some(last) =
-            joined.iter_mut().rfind(|spanned| !matches!(spanned.token, Token::Whitespace(_)))
+        let end = without_last_blanks(&joined);
+        if let Some(last) = joined[..end].last_mut()
             && absorb(last, &next).map_err(wrong)?
         {
             last.span.end = span.end;
-            while joined.pop_if(|spanned| matches!(spanned.token, Token::Whitespace(_))).is_some() {
-            }
+            joined.truncate(end);
         } else {
             joined.push(next);
         }
@@ -70,7 +66,7 @@ pub(crate) fn join_literals(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithS
 pub(crate) fn rounded_intervals(tokens: &[TokenWithSpan]) -> Vec<RangeInclusive<usize>> {
     let literal_at = |at: usize| {
         let later = tokens.iter().map(|next| &next.token).enumerate().skip(at + 1);
-        let mut words = later.filter(|(_, next)| !matches!(next, Token::Whitespace(_)));
+        let mut words = later.filter(|(_, next)| is_significant(next));
         let [
             (_, Token::LParen),
             (_, Token::Number(digits, _)),
@@ -102,7 +98,7 @@ pub(crate) fn make_cast(tokens: &mut Vec<TokenWithSpan>, literal: RangeInclusive
 }
 
 /// Makes a token part of the one before it, if both are one literal.
-fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, CompileError> {
+fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, String> {
     match (&mut last.token, &next.token) {
         (Token::Number(digits, _), Token::Word(word))
             if last.span.end == next.span.start
@@ -113,11 +109,7 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, Compil
                 ("0", Some(("b" | "B", rest))) => in_base(rest, 2)?,
                 ("0", Some(("o" | "O", rest))) => in_base(rest, 8)?,
                 ("0", Some(("X", rest))) => in_base(rest, 16)?,
-                _ => {
-                    return Err(
-                        format!("{digits}{word} is no number; write AS before a name").into()
-                    );
-                }
+                _ => return Err(format!("{digits}{word} is no number; write AS before a name")),
             };
         }
         (
@@ -141,10 +133,7 @@ fn absorb(last: &mut TokenWithSpan, next: &TokenWithSpan) -> Result<bool, Compil
 }
 
 fn without_last_blanks(tokens: &[TokenWithSpan]) -> usize {
-    tokens
-        .iter()
-        .rposition(|spanned| !matches!(spanned.token, Token::Whitespace(_)))
-        .map_or(0, |last| last + 1)
+    tokens.iter().rposition(|spanned| is_significant(&spanned.token)).map_or(0, |last| last + 1)
 }
 
 /// Elsewhere a `?` is meant as a parameter.
@@ -167,17 +156,13 @@ fn follows_value(before: &[TokenWithSpan]) -> bool {
 
 /// Makes `AS (` of `AS [NOT] MATERIALIZED (`. That hint changes no result.
 fn drop_hint(before: &mut Vec<TokenWithSpan>) {
-    let mut back = before
-        .iter()
-        .enumerate()
-        .rev()
-        .filter(|(_, spanned)| !matches!(spanned.token, Token::Whitespace(_)));
-    let is = |spanned: &TokenWithSpan, keyword| matches!(&spanned.token, Token::Word(word) if word.keyword == keyword);
-    if let Some((end, _)) = back.next().filter(|(_, spanned)| spanned.token == Token::LParen)
-        && back.next().is_some_and(|(_, spanned)| is(spanned, Keyword::MATERIALIZED))
-        && let Some((start, _)) = back
-            .find(|(_, spanned)| !is(spanned, Keyword::NOT))
-            .filter(|(_, spanned)| is(spanned, Keyword::AS))
+    use Keyword::{AS, MATERIALIZED, NOT};
+    let back = before.iter().map(|spanned| &spanned.token).enumerate().rev();
+    let mut back = back.filter(|(_, token)| is_significant(token));
+    if let Some((end, Token::LParen)) = back.next()
+        && back.next().is_some_and(|(_, token)| keyword_of(token) == MATERIALIZED)
+        && let Some((start, first)) = back.find(|(_, token)| keyword_of(token) != NOT)
+        && keyword_of(first) == AS
     {
         before.drain(start + 1..end);
     }
@@ -265,7 +250,7 @@ fn split_name(before: &mut [TokenWithSpan], operand: &Token) {
     name.value.pop();
 }
 
-fn in_base(digits: &str, base: u32) -> Result<Token, CompileError> {
+fn in_base(digits: &str, base: u32) -> Result<Token, String> {
     let number = u128::from_str_radix(&digits.replace('_', ""), base);
     let number = number.map_err(|_| format!("'{digits}' is no number of base {base}"))?;
     Ok(Token::Number(number.to_string(), false))

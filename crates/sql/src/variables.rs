@@ -171,14 +171,9 @@ impl Assigned {
     pub fn new(name: &str, value: Option<&str>) -> Result<Self, CompileError> {
         let variable = VARIABLES.iter().find(|variable| variable.name.eq_ignore_ascii_case(name));
         let Variable { name, default, check } = variable.ok_or_else(|| format!("the setting '{name}' is not supported; SHOW ALL lists statement_timeout and the others"))?;
-        let value = value
-            .map(|value| check.map_or_else(|| one_of(value, default), |check| check(value)))
-            .transpose();
-        Ok(Self {
-            name,
-            value: value
-                .map_err(|expected| format!("this is no value for {name}; expected {expected}"))?,
-        })
+        let checked = |value| check.map_or_else(|| one_of(value, default), |check| check(value));
+        let wrong = |expected| format!("this is no value for {name}; expected {expected}");
+        Ok(Self { name, value: value.map(checked).transpose().map_err(wrong)? })
     }
 }
 
@@ -218,15 +213,12 @@ impl Variables {
     }
 
     fn lasting(&self, name: &'static str, least: Lifetime) -> &str {
-        let set = self
-            .values
-            .range((name, least)..=(name, Lifetime::Initial))
-            .next()
-            .map(|(_, value)| &**value);
-        set.or_else(|| {
-            VARIABLES.iter().find(|variable| variable.name == name).map(|variable| variable.default)
-        })
-        .unwrap_or_default()
+        match self.values.range((name, least)..=(name, Lifetime::Initial)).next() {
+            Some((_, value)) => value,
+            None => {
+                VARIABLES.iter().find(|known| known.name == name).map_or("", |known| known.default)
+            }
+        }
     }
 
     /// The value of a variable.

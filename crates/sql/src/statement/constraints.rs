@@ -5,13 +5,13 @@ use sqlparser::keywords::Keyword::{
     INITIALLY, KEY, MATCH, NOT, NULLS, ON, PARTIAL, PRIMARY, REFERENCES, SIMPLE, UNIQUE, UPDATE,
 };
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported};
 use crate::changes::TableChange;
 use crate::constraints::{IndexKind, NewForeignKey, NewIndex, ReferenceRules, ReferentialAction};
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_constraints(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_constraints(&mut self) -> Parsed<Option<Statement>> {
         if !self.takes_words("set constraints") {
             return Ok(None);
         }
@@ -28,8 +28,8 @@ impl Reader<'_> {
     }
 
     /// A primary key, a unique one or a foreign one with its list of columns, if that follows.
-    pub(super) fn table_constraint(&mut self) -> Result<Option<Vec<TableChange>>, Problem> {
-        let name = self.takes(&[CONSTRAINT]).then(|| self.folded_name()).transpose()?;
+    pub(super) fn table_constraint(&mut self) -> Parsed<Option<Vec<TableChange>>> {
+        let name = self.after(&[CONSTRAINT], Self::folded_name)?;
         Ok(Some(if self.takes(&[PRIMARY, KEY]) {
             let key = TableChange::AddKey(self.key_columns()?);
             self.key_clauses()?;
@@ -52,7 +52,7 @@ impl Reader<'_> {
         &mut self,
         name: Option<String>,
         column: &str,
-    ) -> Result<Option<TableChange>, Problem> {
+    ) -> Parsed<Option<TableChange>> {
         let column = column.to_owned();
         Ok(Some(if self.takes(&[UNIQUE]) {
             self.distinct_nulls()?;
@@ -66,18 +66,18 @@ impl Reader<'_> {
         }))
     }
 
-    fn key_columns(&mut self) -> Result<Vec<String>, Problem> {
+    fn key_columns(&mut self) -> Parsed<Vec<String>> {
         let columns = self.column_names()?;
         if columns.is_empty() { self.expected("a list of columns") } else { Ok(columns) }
     }
 
-    pub(super) fn distinct_nulls(&mut self) -> Result<(), Problem> {
+    pub(super) fn distinct_nulls(&mut self) -> Parsed<()> {
         self.takes(&[NULLS, DISTINCT]);
         self.refuse(&[NULLS], "nulls never collide, so make the columns NOT NULL")
     }
 
     /// What may follow a primary key or a unique one.
-    pub(super) fn key_clauses(&mut self) -> Result<(), Problem> {
+    pub(super) fn key_clauses(&mut self) -> Parsed<()> {
         self.storage_clauses()?;
         self.takes(&[NOT, DEFERRABLE]);
         self.takes(&[INITIALLY, IMMEDIATE]);
@@ -87,21 +87,13 @@ impl Reader<'_> {
         )
     }
 
-    fn unique(
-        &mut self,
-        name: Option<String>,
-        columns: Vec<String>,
-    ) -> Result<TableChange, Problem> {
+    fn unique(&mut self, name: Option<String>, columns: Vec<String>) -> Parsed<TableChange> {
         let items = columns.into_iter().map(|column| (Some(column), String::new())).collect();
         let index = NewIndex { name, kind: IndexKind::Constraint, items, ..NewIndex::default() };
         self.key_clauses().map(|()| TableChange::AddIndex(index))
     }
 
-    fn references(
-        &mut self,
-        name: Option<String>,
-        columns: Vec<String>,
-    ) -> Result<TableChange, Problem> {
+    fn references(&mut self, name: Option<String>, columns: Vec<String>) -> Parsed<TableChange> {
         let (table, referenced) = (self.known_name("table")?, self.column_names()?);
         let mut rules = ReferenceRules::default();
         // With one column, both mean the same.
@@ -124,20 +116,15 @@ impl Reader<'_> {
             } else if self.has_word(0, "not") && self.has_word(1, "valid") {
                 let message =
                     "NOT VALID is not supported; a new constraint checks the present rows";
-                return Err(Problem::Unsupported(message.to_owned(), self.here()));
+                return Err(unsupported(message, self.here()));
             } else if !(self.takes(&[NOT, DEFERRABLE]) || self.takes(&[INITIALLY, IMMEDIATE])) {
-                return Ok(TableChange::AddForeignKey(NewForeignKey {
-                    name,
-                    columns,
-                    table,
-                    referenced,
-                    rules,
-                }));
+                let key = NewForeignKey { name, columns, table, referenced, rules };
+                return Ok(TableChange::AddForeignKey(key));
             }
         }
     }
 
-    fn action(&mut self) -> Result<ReferentialAction, Problem> {
+    fn action(&mut self) -> Parsed<ReferentialAction> {
         match ReferentialAction::ALL.into_iter().find(|action| self.takes_words(action.words())) {
             Some(action) => Ok(action),
             None => self.expected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"),

@@ -1,16 +1,15 @@
 //! Reads `COPY`.
 
-use cortado_expr::CompileError;
 use sqlparser::keywords::Keyword::{AS, FROM, STDIN, TO, WITH};
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported};
 use crate::catalog::INPUT;
 use crate::changes::{CopyFormat, CopyOptions, Insert};
 use crate::query::{Query, quoted};
 
 impl Reader<'_> {
-    pub(super) fn copy(&mut self) -> Result<Statement, Problem> {
+    pub(super) fn copy(&mut self) -> Parsed<Statement> {
         let query = if self.parser.consume_token(&Token::LParen) {
             let query = self.query()?;
             self.parser.expect_token(&Token::RParen)?;
@@ -21,16 +20,15 @@ impl Reader<'_> {
             let (at, columns) = (self.here(), self.column_names()?);
             if self.takes(&[FROM]) {
                 if !self.parser.peek_keyword(STDIN) {
-                    return Err(Problem::Unsupported("COPY FROM is not supported for files; write INSERT INTO name SELECT * FROM 'file'".to_owned(), at));
+                    let message = "COPY FROM is not supported for files; write INSERT INTO name SELECT * FROM 'file'";
+                    return Err(unsupported(message, at));
                 }
                 self.rewind(start);
                 let (name, columns) = (self.known_name("table")?, self.column_names()?);
                 self.parser.expect_keywords(&[FROM, STDIN])?;
                 let query = Some(Query::generated(format!("FROM {}", quoted(INPUT))));
-                return Ok(Statement::CopyIn(
-                    Insert { name, columns, query, ..Insert::default() },
-                    self.copy_options()?,
-                ));
+                let insert = Insert { name, columns, query, ..Insert::default() };
+                return Ok(Statement::CopyIn(insert, self.copy_options()?));
             }
             let list = Vec::from_iter(columns.iter().map(|name| quoted(name))).join(", ");
             if columns.is_empty() {
@@ -43,23 +41,23 @@ impl Reader<'_> {
         if self.takes_word("stdout") {
             let (at, options) = (self.here(), self.copy_options()?);
             if options.matches_header {
-                return Err(Problem::Unsupported("HEADER match is for COPY FROM".to_owned(), at));
+                return Err(unsupported("HEADER match is for COPY FROM", at));
             }
             return Ok(Statement::CopyOut(query, options));
         }
         let to = self.parser.parse_literal_string()?;
-        if self.parser.peek_token_ref().token == Token::EOF {
+        if *self.peek(0) == Token::EOF {
             return Ok(Statement::Copy { query, to });
         }
         let message = "options of COPY are not supported; the file has a header, and --format says its format";
-        Err(Problem::Unsupported(message.to_owned(), self.here()))
+        Err(unsupported(message, self.here()))
     }
 
     /// Reads options in parentheses, or in the older form without them.
-    fn copy_options(&mut self) -> Result<CopyOptions, Problem> {
+    fn copy_options(&mut self) -> Parsed<CopyOptions> {
         let (at, mut given) = (self.here(), Vec::new());
         self.takes(&[WITH]);
-        if self.parser.peek_token_ref().token == Token::LParen {
+        if *self.peek(0) == Token::LParen {
             self.list(|reader| {
                 let name = reader.word_or_text().to_lowercase();
                 if matches!(&*name, "force_null" | "force_not_null") {
@@ -68,13 +66,12 @@ impl Reader<'_> {
                         Ok(())
                     });
                 }
-                let is_bare =
-                    matches!(reader.parser.peek_token_ref().token, Token::Comma | Token::RParen);
+                let is_bare = matches!(reader.peek(0), Token::Comma | Token::RParen);
                 given.push((name, if is_bare { "true".to_owned() } else { reader.word_or_text() }));
                 Ok(())
             })?;
         }
-        while self.parser.peek_token_ref().token != Token::EOF {
+        while *self.peek(0) != Token::EOF {
             let name = self.word_or_text().to_lowercase();
             self.takes(&[AS]);
             given.push(match &*name {
@@ -83,11 +80,11 @@ impl Reader<'_> {
                 _ => (name, self.word_or_text()),
             });
         }
-        options_of(given).map_err(|why| Problem::Unsupported(why.message, at))
+        options_of(given).map_err(|why| unsupported(why, at))
     }
 }
 
-fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileError> {
+fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, String> {
     let mut options = CopyOptions::of(CopyFormat::Text);
     given.sort_by_key(|(name, _)| (name != "format", name == "escape"));
     for (name, value) in given {
@@ -118,15 +115,13 @@ fn options_of(mut given: Vec<(String, String)>) -> Result<CopyOptions, CompileEr
             _ => {
                 return Err(format!(
                     "{name} '{value}' is not supported in this COPY; expected FORMAT, HEADER, DELIMITER, NULL, QUOTE, ESCAPE, ENCODING, FORCE_NULL or FORCE_NOT_NULL"
-                ).into());
+                ));
             }
         }
     }
+    let signs = [options.delimiter, options.quote, b'\r', b'\n'];
     let is_clear = options.delimiter != options.quote
-        && !options
-            .null
-            .bytes()
-            .any(|byte| [options.delimiter, options.quote, b'\r', b'\n'].contains(&byte));
+        && !options.null.bytes().any(|byte| signs.contains(&byte));
     is_clear.then_some(options).ok_or_else(|| {
         "DELIMITER, QUOTE and NULL must differ from each other, and from a line break".into()
     })

@@ -6,11 +6,11 @@ use sqlparser::keywords::Keyword::{
 };
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::changes::Discarded;
 
 impl Reader<'_> {
-    pub(super) fn about_cursors(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_cursors(&mut self) -> Parsed<Option<Statement>> {
         Ok(Some(if self.takes(&[DECLARE]) {
             self.declare_cursor()?
         } else if self.takes(&[FETCH]) {
@@ -26,18 +26,16 @@ impl Reader<'_> {
         }))
     }
 
-    fn cursor(&mut self) -> Result<String, Problem> {
+    fn cursor(&mut self) -> Parsed<String> {
         let (at, name) = (self.here(), self.parser.parse_identifier()?);
         match name.quote_style {
-            _ if name.value.is_empty() => {
-                Err(Problem::Other("a cursor needs a name".to_owned(), at))
-            }
+            _ if name.value.is_empty() => Err(wrong("a cursor needs a name", at)),
             Some(_) => Ok(name.value),
             None => Ok(name.value.to_ascii_lowercase()),
         }
     }
 
-    fn declare_cursor(&mut self) -> Result<Statement, Problem> {
+    fn declare_cursor(&mut self) -> Parsed<Statement> {
         let name = self.cursor()?;
         while self.takes(&[NO, SCROLL]) || self.takes(&[INSENSITIVE]) || self.takes(&[ASENSITIVE]) {
         }
@@ -46,24 +44,22 @@ impl Reader<'_> {
             return Ok(Statement::Declare { name, query: self.query()?, is_held });
         }
         let message = "expected CURSOR FOR; BINARY and SCROLL are not supported";
-        Err(Problem::Unsupported(message.to_owned(), self.here()))
+        Err(unsupported(message, self.here()))
     }
 
-    fn rows_ahead(&mut self) -> Result<u64, Problem> {
+    fn rows_ahead(&mut self) -> Parsed<u64> {
         let at = self.here();
         self.takes(&[FORWARD]);
-        let rows = match self
-            .parser
-            .parse_one_of_keywords(&[ALL, NEXT, ABSOLUTE, BACKWARD, FIRST, LAST, PRIOR, RELATIVE])
-        {
+        let directions = [ALL, NEXT, ABSOLUTE, BACKWARD, FIRST, LAST, PRIOR, RELATIVE];
+        let rows = match self.parser.parse_one_of_keywords(&directions) {
             Some(ALL) => Some(u64::MAX),
             Some(NEXT) => Some(1),
             Some(_) => None,
-            None if matches!(self.parser.peek_token_ref().token, Token::Word(_)) => Some(1),
+            None if matches!(self.peek(0), Token::Word(_)) => Some(1),
             None => self.parser.parse_literal_uint().ok().filter(|rows| *rows > 0),
         };
         let _ = self.parser.parse_one_of_keywords(&[FROM, IN]);
         let message = "a cursor only goes forward; expected NEXT, ALL or a number above 0";
-        rows.ok_or_else(|| Problem::Unsupported(message.to_owned(), at))
+        rows.ok_or_else(|| unsupported(message, at))
     }
 }

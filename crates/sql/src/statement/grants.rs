@@ -7,7 +7,7 @@ use sqlparser::keywords::Keyword::{
 };
 use sqlparser::tokenizer::Token;
 
-use super::{NAME_BYTES, Problem, Reader, Statement};
+use super::{NAME_BYTES, Parsed, Problem, Reader, Statement, unsupported, wrong};
 use crate::definitions::Shown;
 use crate::grants::{
     CURRENT_USER, Destination, EVERYONE, Grant, Granted, Privileges, RoleChange, SchemaChange,
@@ -23,12 +23,12 @@ const KINDS: [(&[Keyword], Shown); 5] = [
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_grants(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_grants(&mut self) -> Parsed<Option<Statement>> {
         Ok(Some(if let Some(verb) = self.parser.parse_one_of_keywords(&[GRANT, REVOKE]) {
             self.grant(verb == REVOKE)?
         } else if self.takes(&[CREATE, SCHEMA]) {
             let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.schema_name()?);
-            let owner = self.takes(&[AUTHORIZATION]).then(|| self.role()).transpose()?;
+            let owner = self.after(&[AUTHORIZATION], Self::role)?;
             let owner = owner.unwrap_or_else(|| CURRENT_USER.to_owned());
             Statement::Schema(SchemaChange::Create { name, if_not_exists, owner })
         } else if self.takes(&[ALTER, SCHEMA]) {
@@ -41,15 +41,14 @@ impl Reader<'_> {
             Statement::Schema(SchemaChange::Owner { name, owner: self.role()? })
         } else if self.takes(&[DROP, SCHEMA]) {
             let (if_exists, names) = (self.takes(&[IF, EXISTS]), self.several(Self::schema_name)?);
-            let cascade = !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]);
-            Statement::Schema(SchemaChange::Drop { names, if_exists, cascade })
+            Statement::Schema(SchemaChange::Drop { names, if_exists, cascade: self.cascades() })
         } else if self.takes(&[CREATE, ROLE]) {
             let name = self.role()?;
             self.takes(&[WITH]);
             while self.takes_word("nologin") || self.takes_word("inherit") {}
-            if self.parser.peek_token_ref().token != Token::EOF {
+            if *self.peek(0) != Token::EOF {
                 let message = "a role takes no such option; `cortado init token NAME --role member` makes a login";
-                return Err(Problem::Unsupported(message.to_owned(), self.here()));
+                return Err(unsupported(message, self.here()));
             }
             Statement::Role(RoleChange::Create(name))
         } else if self.takes(&[DROP, ROLE]) {
@@ -61,7 +60,7 @@ impl Reader<'_> {
     }
 
     /// `ALTER … SET SCHEMA` or `ALTER … OWNER TO`, if that follows.
-    fn moving(&mut self) -> Result<Option<Statement>, Problem> {
+    fn moving(&mut self) -> Parsed<Option<Statement>> {
         let start = self.parser.index();
         let kind = KINDS.into_iter().find(|(words, _)| self.takes(&[&[ALTER], *words].concat()));
         let Some((_, kind)) = kind else { return Ok(None) };
@@ -77,7 +76,7 @@ impl Reader<'_> {
         Ok(Some(Statement::Relocate { kind, name: name?, if_exists, to }))
     }
 
-    fn grant(&mut self, revokes: bool) -> Result<Statement, Problem> {
+    fn grant(&mut self, revokes: bool) -> Parsed<Statement> {
         let (at, before_names) = (self.here(), if revokes { FROM } else { TO });
         if self.has_word(1, "option") {
             return Err(no_option(self));
@@ -86,9 +85,9 @@ impl Reader<'_> {
             true => Vec::new(),
             false => self.several(Self::role)?,
         };
-        if self.parser.peek_token_ref().token == Token::LParen {
+        if *self.peek(0) == Token::LParen {
             let message = "a grant of some columns is not supported; grant a view that has them";
-            return Err(Problem::Unsupported(message.to_owned(), self.here()));
+            return Err(unsupported(message, self.here()));
         }
         let statement = if !words.is_empty() && self.takes(&[before_names]) {
             let members = self.several(Self::role)?;
@@ -104,14 +103,12 @@ impl Reader<'_> {
             };
             let mut privileges = if words.is_empty() { fitting } else { Privileges::NONE };
             for word in words {
-                let named = Privileges::named(&word).filter(|named| fitting.contains(*named));
-                let wrong = || {
-                    Problem::Other(
-                        format!("'{word}' is no privilege here; expected ALL, {fitting}"),
-                        at,
-                    )
+                let Some(named) = Privileges::named(&word).filter(|own| fitting.contains(*own))
+                else {
+                    let message = format!("'{word}' is no privilege here; expected ALL, {fitting}");
+                    return Err(wrong(message, at));
                 };
-                privileges = privileges | named.ok_or_else(wrong)?;
+                privileges = privileges | named;
             }
             self.parser.expect_keyword_is(before_names)?;
             let grantees = self.several(Self::grantee)?;
@@ -125,44 +122,44 @@ impl Reader<'_> {
         Ok(statement)
     }
 
-    fn granted(&mut self) -> Result<(Granted, Vec<String>), Problem> {
+    fn granted(&mut self) -> Parsed<(Granted, Vec<String>)> {
         let has_kind = !["to", "from"].iter().any(|word| self.has_word(1, word))
-            && matches!(self.parser.peek_nth_token_ref(1).token, Token::Word(_));
+            && matches!(self.peek(1), Token::Word(_));
         Ok(if self.takes(&[ALL, TABLES, IN, SCHEMA]) {
             (Granted::AllIn, self.several(Self::schema_name)?)
         } else if self.takes(&[ALL, SEQUENCES, IN, SCHEMA]) {
             (Granted::AllSequencesIn, self.several(Self::schema_name)?)
         } else if has_kind && self.takes(&[SEQUENCE]) {
-            (Granted::Sequences, self.several(|reader| reader.known_name("sequence"))?)
+            (Granted::Sequences, self.known_names("sequence")?)
         } else if has_kind && self.takes(&[SCHEMA]) {
             (Granted::Schemas, self.several(Self::schema_name)?)
         } else if has_kind && self.takes_word("snapshot") {
             (Granted::Snapshots, self.several(|reader| reader.known_word("snapshot"))?)
         } else if !has_kind || KINDS.into_iter().any(|(words, _)| self.takes(words)) {
-            (Granted::Relations, self.several(|reader| reader.known_name("table"))?)
+            (Granted::Relations, self.known_names("table")?)
         } else {
             let message = "this has no privileges; expected a table, a stream, a view, SCHEMA, SNAPSHOT or ALL TABLES IN SCHEMA";
-            return Err(Problem::Unsupported(message.to_owned(), self.here()));
+            return Err(unsupported(message, self.here()));
         })
     }
 
-    fn schema_name(&mut self) -> Result<String, Problem> {
+    fn schema_name(&mut self) -> Parsed<String> {
         self.word("schema")
     }
 
     /// The name of a role, of a token or of a certificate.
-    fn role(&mut self) -> Result<String, Problem> {
+    fn role(&mut self) -> Parsed<String> {
         let at = self.here();
         match self.grantee()? {
             name if name == EVERYONE => {
-                Err(Problem::Other("PUBLIC can only get privileges; name a role".to_owned(), at))
+                Err(wrong("PUBLIC can only get privileges; name a role", at))
             }
             name => Ok(name),
         }
     }
 
     /// The same, or `PUBLIC`.
-    fn grantee(&mut self) -> Result<String, Problem> {
+    fn grantee(&mut self) -> Parsed<String> {
         self.takes(&[GROUP]);
         if ["current_user", "current_role", "session_user"].iter().any(|word| self.takes_word(word))
         {
@@ -176,11 +173,11 @@ impl Reader<'_> {
         let message = format!(
             "'{name}' is no name for a role; expected at most {NAME_BYTES} letters, digits, '-', '_' and '.'"
         );
-        Err(Problem::Other(message, at))
+        Err(wrong(message, at))
     }
 }
 
 fn no_option(reader: &Reader<'_>) -> Problem {
     let message = "GRANT OPTION and ADMIN OPTION are not supported; make a role the owner, and its members can grant";
-    Problem::Unsupported(message.to_owned(), reader.here())
+    unsupported(message, reader.here())
 }

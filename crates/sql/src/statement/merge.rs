@@ -4,9 +4,9 @@ use sqlparser::keywords::Keyword::{
     AND, BY, DEFAULT, DELETE, DO, INSERT, MATCHED, NOT, NOTHING, ON, RETURNING, SOURCE, TARGET,
     THEN, UPDATE, USING, VALUES, WHEN,
 };
-use sqlparser::parser::Parser;
+use sqlparser::parser::{Parser, ParserError};
 
-use super::{Problem, Reader, Statement, With, WithPart};
+use super::{Parsed, Reader, Statement, With, WithPart, unsupported};
 use crate::changes::{Change, Insert};
 use crate::query::{Query, quoted, quoted_key};
 
@@ -20,28 +20,26 @@ enum Case {
 
 impl Reader<'_> {
     /// What follows `MERGE INTO`, which can name the queries of a `clause`.
-    pub(super) fn merge(&mut self, clause: Option<String>) -> Result<Statement, Problem> {
+    pub(super) fn merge(&mut self, clause: Option<String>) -> Parsed<Statement> {
         let (name, alias) = self.target()?;
         self.parser.expect_keyword_is(USING)?;
         let source = self.fragment(Parser::parse_table_and_joins)?;
         self.parser.expect_keyword_is(ON)?;
-        let on = self.fragment(Parser::parse_expr)?;
+        let on = self.expression()?;
         let target = format!("{} AS {}", quoted_key(&name), quoted(&alias));
         let all = Change { name, alias, ..Change::default() };
         let (mut earlier, mut changes, mut matched) =
             (Vec::<(Case, String)>::new(), Vec::new(), Vec::new());
         while earlier.is_empty() || self.parser.peek_keyword(WHEN) {
             let (at, case) = (self.here(), self.case()?);
-            let own = self.takes(&[AND]).then(|| self.fragment(Parser::parse_expr)).transpose()?;
+            let own = self.after(&[AND], Self::expression)?;
             let before = Vec::from_iter(
                 earlier.iter().filter(|(other, _)| *other == case).map(|(_, own)| own),
             );
             if before.iter().any(|other| other.is_empty()) {
                 let message =
                     "syntax error: no row reaches this WHEN; give the one before it a condition";
-                return Err(Problem::Syntax(sqlparser::parser::ParserError::ParserError(format!(
-                    "{message}{at}"
-                ))));
+                return Err(ParserError::ParserError(format!("{message}{at}")).into());
             }
             let passed = before.iter().map(|other| format!(" AND ({other}) IS NOT TRUE"));
             let holds =
@@ -50,37 +48,27 @@ impl Reader<'_> {
             self.parser.expect_keyword_is(THEN)?;
             let lacks =
                 |other: &str| format!("NOT EXISTS (SELECT 1 FROM {other} WHERE {on}){holds}");
-            let (others, condition) =
-                match case {
-                    _ if self.takes(&[DO, NOTHING]) => continue,
-                    Case::OnlyInSource => {
-                        changes.push(self.merged_insert(
-                            &all,
-                            &format!("FROM {source} WHERE {}", lacks(&target)),
-                        )?);
-                        continue;
-                    }
-                    Case::OnlyInTarget => (None, lacks(&source)),
-                    Case::Matched => (Some(source.clone()), format!("({on}){holds}")),
-                };
+            let (others, condition) = match case {
+                _ if self.takes(&[DO, NOTHING]) => continue,
+                Case::OnlyInSource => {
+                    let from = format!("FROM {source} WHERE {}", lacks(&target));
+                    changes.push(self.merged_insert(&all, &from)?);
+                    continue;
+                }
+                Case::OnlyInTarget => (None, lacks(&source)),
+                Case::Matched => (Some(source.clone()), format!("({on}){holds}")),
+            };
             matched.extend((case == Case::Matched).then(|| format!("true{holds}")));
             let updates = self.parser.expect_one_of_keywords(&[UPDATE, DELETE])? == UPDATE;
             let assignments = if updates { self.assignments()? } else { Vec::new() };
-            changes.push(Statement::Change(Change {
-                assignments,
-                others,
-                condition: Some(condition),
-                ..all.clone()
-            }));
+            let change = Change { assignments, others, condition: Some(condition), ..all.clone() };
+            changes.push(Statement::Change(change));
         }
         self.refuse(&[RETURNING], "read the rows with SELECT")?;
         // Keys become free before others take them.
-        changes.sort_by_key(|change| {
-            if let Statement::Change(own) = change {
-                u8::from(!own.assignments.is_empty())
-            } else {
-                2
-            }
+        changes.sort_by_key(|change| match change {
+            Statement::Change(own) => u8::from(!own.assignments.is_empty()),
+            _ => 2,
         });
         let none =
             Change { others: Some(source), condition: Some(format!("({on}) AND false")), ..all };
@@ -94,7 +82,7 @@ impl Reader<'_> {
         Ok(Statement::With(Box::new(With { changes, main, is_merge: true, matches })))
     }
 
-    fn case(&mut self) -> Result<Case, Problem> {
+    fn case(&mut self) -> Parsed<Case> {
         self.parser.expect_keyword_is(WHEN)?;
         if self.takes(&[MATCHED]) {
             return Ok(Case::Matched);
@@ -112,7 +100,7 @@ impl Reader<'_> {
         &mut self,
         Change { name, alias, .. }: &Change,
         from: &str,
-    ) -> Result<Statement, Problem> {
+    ) -> Parsed<Statement> {
         self.parser.expect_keyword_is(INSERT)?;
         let (mut columns, overrides, at) = (self.column_names()?, self.overrides()?, self.here());
         let mut values = Vec::new();
@@ -126,20 +114,14 @@ impl Reader<'_> {
         let has_defaults = values.contains(&None);
         if values.iter().all(Option::is_none) || has_defaults && columns.len() != values.len() {
             let message = "in MERGE, a DEFAULT needs the names of the columns, and one other value";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         let mut given = values.iter();
         columns.retain(|_| given.next().is_none_or(Option::is_some));
         let list = Vec::from_iter(values.into_iter().flatten()).join(", ");
         let (name, alias, query) =
             (name.clone(), alias.clone(), Some(Query::generated(format!("SELECT {list} {from}"))));
-        Ok(Statement::Insert(Insert {
-            name,
-            alias,
-            columns,
-            overrides,
-            query,
-            ..Insert::default()
-        }))
+        let insert = Insert { name, alias, columns, overrides, query, ..Insert::default() };
+        Ok(Statement::Insert(insert))
     }
 }

@@ -3,7 +3,7 @@
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
 
-use super::{NAME_BYTES, Problem, Reader, Statement, WithPart};
+use super::{NAME_BYTES, Parsed, Reader, Statement, WithPart, unsupported, wrong};
 use crate::catalog::{DATABASE, TEMPORARY, key_prefix};
 use crate::changes::{Change, Insert, NewTable};
 use crate::definitions::{NewStream, NewView};
@@ -76,34 +76,36 @@ impl Statement {
 
 impl Reader<'_> {
     /// Reads the schema before a name. Returns it with its period; empty if there is none.
-    pub(super) fn schema(&mut self) -> Result<String, Problem> {
-        let has_period =
-            |reader: &Self, at| reader.parser.peek_nth_token_ref(at).token == Token::Period;
-        if has_period(self, 1) && has_period(self, 3) {
+    pub(super) fn schema(&mut self) -> Parsed<String> {
+        if [self.peek(1), self.peek(3)] == [&Token::Period; 2] {
             if !self.takes_word(DATABASE) {
                 let message = format!("there is only the database {DATABASE}");
-                return Err(Problem::Unsupported(message, self.here()));
+                return Err(unsupported(message, self.here()));
             }
             self.parser.advance_token();
         }
-        if !has_period(self, 1) {
+        if *self.peek(1) != Token::Period {
             return Ok(String::new());
         }
         let (at, schema) = (self.here(), self.word("schema")?);
         if ["pg_catalog", "information_schema"].contains(&&*schema) {
-            return Err(Problem::Unsupported("system relations can only be read".to_owned(), at));
+            return Err(unsupported("system relations can only be read", at));
         }
         self.parser.advance_token();
         Ok(key_prefix(&schema))
     }
 
     /// The name of something that exists, behind its schema if that is written.
-    pub(super) fn known_name(&mut self, kind: &str) -> Result<String, Problem> {
+    pub(super) fn known_name(&mut self, kind: &str) -> Parsed<String> {
         Ok(self.schema()? + &self.known_word(kind)?)
     }
 
-    /// The same without a schema. In double quotes it may have its owner in front: `"alice:usage"`.
-    pub(super) fn known_word(&mut self, kind: &str) -> Result<String, Problem> {
+    pub(super) fn known_names(&mut self, kind: &str) -> Parsed<Vec<String>> {
+        self.several(|reader| reader.known_name(kind))
+    }
+
+    /// One name without a schema. In double quotes it may have its owner in front: `"alice:usage"`.
+    pub(super) fn known_word(&mut self, kind: &str) -> Parsed<String> {
         match self.parser.peek_token().token {
             Token::Word(word)
                 if word.quote_style.is_some() && word.value.len() <= 2 * NAME_BYTES + 1 =>
@@ -116,21 +118,21 @@ impl Reader<'_> {
     }
 
     /// The name of a new stream or view, behind its schema if that is written.
-    pub(super) fn new_name(&mut self, kind: &str) -> Result<String, Problem> {
+    pub(super) fn new_name(&mut self, kind: &str) -> Parsed<String> {
         let (at, schema) = (self.here(), self.schema()?);
         if schema == TEMPORARY {
-            return Err(Problem::Unsupported(format!("a {kind} can't be temporary"), at));
+            return Err(unsupported(format!("a {kind} can't be temporary"), at));
         }
         Ok(schema + &self.word(kind)?)
     }
 
     /// A new name for something that keeps its schema, or has none. It may be written behind `public.`.
-    pub(super) fn name(&mut self, kind: &str) -> Result<String, Problem> {
-        if self.parser.peek_nth_token_ref(1).token == Token::Period {
+    pub(super) fn name(&mut self, kind: &str) -> Parsed<String> {
+        if *self.peek(1) == Token::Period {
             if !self.takes_word("public") {
                 let message =
                     "this name takes no schema; SET SCHEMA moves a table, a stream or a view";
-                return Err(Problem::Other(message.to_owned(), self.here()));
+                return Err(wrong(message, self.here()));
             }
             self.parser.advance_token();
         }
@@ -138,7 +140,7 @@ impl Reader<'_> {
     }
 
     /// One part of a name, in lower case.
-    pub(super) fn word(&mut self, kind: &str) -> Result<String, Problem> {
+    pub(super) fn word(&mut self, kind: &str) -> Parsed<String> {
         let Ident { value, quote_style, span } = self.parser.parse_identifier()?;
         let is_plain =
             value.chars().all(|c| c.is_alphanumeric() || c == '_') && quote_style != Some('\'');
@@ -148,6 +150,6 @@ impl Reader<'_> {
         let message = format!(
             "'{value}' is no name for a {kind}; expected at most {NAME_BYTES} letters, digits and '_'"
         );
-        Err(Problem::Other(message, span.start))
+        Err(wrong(message, span.start))
     }
 }

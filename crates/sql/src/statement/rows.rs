@@ -14,15 +14,16 @@ use sqlparser::keywords::Keyword::{
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Span, Token};
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::binder::schema::parts_of;
 use crate::catalog::key_prefix;
 use crate::changes::{Assignment, Change, Insert, OnConflict, Returning, WholeRows};
+use crate::keywords::is_significant;
 use crate::syntax::catalog_key;
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_rows(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_rows(&mut self) -> Parsed<Option<Statement>> {
         let statement = if let Some(change) = self.change_of_rows()? {
             change
         } else if self.takes_words("merge into") {
@@ -41,7 +42,7 @@ impl Reader<'_> {
     }
 
     /// The modes that let others change rows take no turn.
-    fn lock(&mut self) -> Result<Statement, Problem> {
+    fn lock(&mut self) -> Parsed<Statement> {
         self.takes(&[TABLE]);
         let names = self.several(Self::only_table)?;
         let weak = ["access share", "row share", "row exclusive", "share update exclusive"];
@@ -50,14 +51,13 @@ impl Reader<'_> {
             .into_iter()
             .chain(strong)
             .find(|mode| self.takes_words(&format!("in {mode} mode")));
-        let takes_turn =
-            !self.takes_word("nowait") && mode.is_none_or(|mode| strong.contains(&mode));
         let keeps_rows = mode.is_none_or(|mode| strong.contains(&mode));
+        let takes_turn = !self.takes_word("nowait") && keeps_rows;
         Ok(Statement::Lock { names, keeps_rows, takes_turn })
     }
 
     /// `INSERT`, `UPDATE` or `DELETE`, if that follows.
-    pub(super) fn change_of_rows(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn change_of_rows(&mut self) -> Parsed<Option<Statement>> {
         Ok(Some(if self.takes(&[INSERT, INTO]) {
             Statement::Insert(self.insert()?)
         } else if self.takes(&[UPDATE]) {
@@ -70,7 +70,7 @@ impl Reader<'_> {
     }
 
     /// `RETURNING`, if that follows. It sees only the changed table, even if the statement `has_others`.
-    fn returning(&mut self, alias: &str, has_others: bool) -> Result<Option<Returning>, Problem> {
+    fn returning(&mut self, alias: &str, has_others: bool) -> Parsed<Option<Returning>> {
         if !self.takes(&[RETURNING]) {
             return Ok(None);
         }
@@ -80,7 +80,7 @@ impl Reader<'_> {
         })?;
         if has_others && list.iter().any(|item| matches!(item, SelectItem::Wildcard(_))) {
             let message = "RETURNING shows no columns of FROM or USING; write the changed table's name before the star, as in t.*";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         let values = list.iter().filter_map(|item| match item {
             SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, alias: _ } => {
@@ -89,16 +89,12 @@ impl Reader<'_> {
             _ => None,
         });
         let calls = values.filter(|text| text.contains('(')).collect();
-        Ok(Some(Returning {
-            items,
-            alias: alias.to_owned(),
-            calls,
-            computes: !list.iter().all(is_plain),
-        }))
+        let computes = !list.iter().all(is_plain);
+        Ok(Some(Returning { items, alias: alias.to_owned(), calls, computes }))
     }
 
     /// Every level of isolation is serializable.
-    fn about_transactions(&mut self) -> Result<Option<Statement>, Problem> {
+    fn about_transactions(&mut self) -> Parsed<Option<Statement>> {
         if self.takes(&[SAVEPOINT]) {
             return self.savepoint().map(|name| Some(Statement::Savepoint(name)));
         }
@@ -115,24 +111,25 @@ impl Reader<'_> {
             COMMIT | END => Statement::Commit,
             ROLLBACK if self.takes(&[TO]) => Statement::RollbackTo(self.savepoint()?),
             ROLLBACK | ABORT => Statement::Rollback,
-            _ => {
-                let read_only = TransactionMode::AccessMode(TransactionAccessMode::ReadOnly);
-                Statement::Begin {
-                    is_read_only: self.parser.parse_transaction_modes()?.contains(&read_only),
-                }
-            }
+            _ => Statement::Begin { is_read_only: self.says_read_only()? },
         }))
     }
 
-    fn savepoint(&mut self) -> Result<String, Problem> {
+    /// Reads the modes of a transaction.
+    pub(super) fn says_read_only(&mut self) -> Parsed<bool> {
+        let read_only = TransactionMode::AccessMode(TransactionAccessMode::ReadOnly);
+        Ok(self.parser.parse_transaction_modes()?.contains(&read_only))
+    }
+
+    fn savepoint(&mut self) -> Parsed<String> {
         self.takes(&[SAVEPOINT]);
         self.folded_name()
     }
 
     /// The name of a table, and that by which the expressions know it.
-    pub(super) fn target(&mut self) -> Result<(String, String), Problem> {
+    pub(super) fn target(&mut self) -> Parsed<(String, String)> {
         let (schema, name) = (self.schema()?, self.known_word("table")?);
-        let is_bare = matches!(&self.parser.peek_token_ref().token, Token::Word(word) if word.keyword == NoKeyword)
+        let is_bare = matches!(self.peek(0), Token::Word(word) if word.keyword == NoKeyword)
             && !(self.has_word(0, "overriding") && self.has_word(2, "value"));
         let alias = if is_bare || self.takes(&[AS]) {
             self.parser.parse_identifier()?.value
@@ -142,11 +139,11 @@ impl Reader<'_> {
         Ok((format!("{schema}{name}"), alias))
     }
 
-    fn insert(&mut self) -> Result<Insert, Problem> {
+    fn insert(&mut self) -> Parsed<Insert> {
         let ((name, alias), by_name) = (self.target()?, self.takes(&[BY, NAME]));
         let columns = if by_name { Vec::new() } else { self.column_names()? };
         let (overrides, mut is_one_row) = (self.overrides()?, true);
-        let (start, mut source) = (self.parser.peek_token_ref().span.start, None);
+        let (start, mut source) = (self.here(), None);
         let parse = |parser: &mut Parser<'_>| {
             parser.parse_query().map(|query| {
                 is_one_row = matches!(&*query.body, SetExpr::Values(list) if list.rows.len() == 1);
@@ -166,11 +163,8 @@ impl Reader<'_> {
                 };
                 let (own, version, rest) =
                     (query.text.get(from..to)?, query.text.get(to..end)?, query.text.get(end..)?);
-                let behind = if has_alias {
-                    format!("{version}{rest}")
-                } else {
-                    format!("{version} AS {own}{rest}")
-                };
+                let alias = if has_alias { String::new() } else { format!(" AS {own}") };
+                let behind = format!("{version}{alias}{rest}");
                 Some(WholeRows {
                     is_at_snapshot: snapshot.is_some(),
                     name: schema.map(|schema| key_prefix(&schema.value)).unwrap_or_default()
@@ -178,7 +172,7 @@ impl Reader<'_> {
                     around: [query.text.get(..first)?.to_owned(), behind],
                 })
             });
-        let on_conflict = self.takes(&[ON, CONFLICT]).then(|| self.on_conflict()).transpose()?;
+        let on_conflict = self.after(&[ON, CONFLICT], Self::on_conflict)?;
         let returning = self.returning(&alias, false)?;
         Ok(Insert {
             name,
@@ -196,7 +190,7 @@ impl Reader<'_> {
     }
 
     /// Reads `OVERRIDING SYSTEM VALUE`, if that follows.
-    pub(super) fn overrides(&mut self) -> Result<bool, Problem> {
+    pub(super) fn overrides(&mut self) -> Parsed<bool> {
         let overrides = self.takes_word("overriding");
         if overrides && !self.takes_words("system value") {
             self.expected("SYSTEM VALUE")
@@ -205,8 +199,8 @@ impl Reader<'_> {
         }
     }
 
-    fn on_conflict(&mut self) -> Result<OnConflict, Problem> {
-        let constraint = self.takes(&[ON, CONSTRAINT]).then(|| self.folded_name()).transpose()?;
+    fn on_conflict(&mut self) -> Parsed<OnConflict> {
+        let constraint = self.after(&[ON, CONSTRAINT], Self::folded_name)?;
         let key = if constraint.is_none() { self.column_names()? } else { Vec::new() };
         if self.takes(&[DO, NOTHING]) {
             return Ok(OnConflict { key, constraint, assignments: Vec::new(), condition: None });
@@ -214,34 +208,28 @@ impl Reader<'_> {
         if !self.takes(&[DO, UPDATE]) {
             return self.expected("DO NOTHING or DO UPDATE");
         }
-        Ok(OnConflict {
-            key,
-            constraint,
-            assignments: self.assignments()?,
-            condition: self.condition()?,
-        })
+        let (assignments, condition) = (self.assignments()?, self.condition()?);
+        Ok(OnConflict { key, constraint, assignments, condition })
     }
 
-    fn update_or_delete(&mut self, is_update: bool) -> Result<Change, Problem> {
+    fn update_or_delete(&mut self, is_update: bool) -> Parsed<Change> {
         let (name, alias) = self.target()?;
         let assignments = if is_update { self.assignments()? } else { Vec::new() };
         let tables =
             |parser: &mut Parser<'_>| parser.parse_comma_separated(Parser::parse_table_and_joins);
-        let others = self
-            .takes(&[if is_update { FROM } else { USING }])
-            .then(|| self.fragment(tables))
-            .transpose()?;
-        let (condition, returning) = (self.condition()?, self.returning(&alias, others.is_some())?);
+        let has_others = self.takes(&[if is_update { FROM } else { USING }]);
+        let others = has_others.then(|| self.fragment(tables)).transpose()?;
+        let (condition, returning) = (self.condition()?, self.returning(&alias, has_others)?);
         Ok(Change { name, alias, assignments, others, condition, returning })
     }
 
-    pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>, Problem> {
+    pub(super) fn assignments(&mut self) -> Parsed<Vec<Assignment>> {
         self.parser.expect_keyword_is(SET)?;
         Ok(self.several(Self::assignment)?.concat())
     }
 
     /// `a = 1`, or `(a, b) = (1, 2)`.
-    fn assignment(&mut self) -> Result<Vec<Assignment>, Problem> {
+    fn assignment(&mut self) -> Parsed<Vec<Assignment>> {
         let (at, mut columns, mut values) = (self.here(), self.column_names()?, Vec::new());
         let mut value = |reader: &mut Self| {
             reader
@@ -256,32 +244,28 @@ impl Reader<'_> {
         self.parser.expect_token(&Token::Eq)?;
         if is_row { self.list(value) } else { value(self) }?;
         if columns.len() != values.len() {
-            return Err(Problem::Other(
-                format!("SET names {} columns for {} values", columns.len(), values.len()),
-                at,
-            ));
+            let message =
+                format!("SET names {} columns for {} values", columns.len(), values.len());
+            return Err(wrong(message, at));
         }
-        Ok(columns
-            .into_iter()
-            .zip(values)
-            .map(|(column, value)| Assignment { column, value })
-            .collect())
+        let pairs = columns.into_iter().zip(values);
+        Ok(pairs.map(|(column, value)| Assignment { column, value }).collect())
     }
 
     /// The value of an assignment. It becomes an item of a `SELECT`, where a set would drop or repeat the row.
-    pub(super) fn new_value(&mut self) -> Result<String, Problem> {
+    pub(super) fn new_value(&mut self) -> Parsed<String> {
         let (at, start) = (self.here(), self.parser.index());
-        let text = self.fragment(Parser::parse_expr)?;
+        let text = self.expression()?;
         if calls_set((start..self.parser.index()).map(|at| &self.parser.token_at(at).token)) {
             let message =
                 "a set-returning function can't stand in SET; write it in FROM, or in a subquery";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         Ok(text)
     }
 
-    fn condition(&mut self) -> Result<Option<String>, Problem> {
-        self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()
+    pub(super) fn condition(&mut self) -> Parsed<Option<String>> {
+        self.after(&[WHERE], Self::expression)
     }
 }
 
@@ -302,7 +286,7 @@ fn is_plain(item: &SelectItem) -> bool {
 fn calls_set<'t>(tokens: impl Iterator<Item = &'t Token>) -> bool {
     // `subquery` is the depth of the parentheses around the outermost one.
     let (mut depth, mut subquery, mut last) = (0, None, &Token::EOF);
-    for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
+    for token in tokens.filter(|token| is_significant(token)) {
         match (std::mem::replace(&mut last, token), token) {
             (Token::Word(name), Token::LParen)
                 if subquery.is_none() && is_set_function(&name.value.to_lowercase()) =>

@@ -7,7 +7,7 @@ use sqlparser::keywords::Keyword::{
 };
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported};
 use crate::changes::TableChange;
 use crate::sequences::{Generated, SequenceOptions};
 
@@ -15,40 +15,27 @@ const SERIALS: [&str; 6] = ["serial", "bigserial", "smallserial", "serial2", "se
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_sequences(&mut self) -> Result<Option<Statement>, Problem> {
-        Ok(Some(
-            if self.takes(&[CREATE, SEQUENCE]) || self.takes_words("create unlogged sequence") {
-                let (if_not_exists, name) =
-                    (self.takes(&[IF, NOT, EXISTS]), self.new_name("sequence")?);
-                Statement::CreateSequence {
-                    name,
-                    if_not_exists,
-                    options: self.sequence_options(false)?,
-                }
-            } else if self.takes(&[ALTER, SEQUENCE]) {
-                let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("sequence")?);
-                match self.takes(&[RENAME, TO]) {
-                    true => Statement::AlterTable {
-                        name,
-                        if_exists,
-                        changes: vec![TableChange::Rename(self.name("sequence")?)],
-                    },
-                    false => Statement::AlterSequence {
-                        name,
-                        if_exists,
-                        options: self.sequence_options(false)?,
-                    },
-                }
-            } else if self.takes(&[DROP, SEQUENCE]) {
-                let (if_exists, names) = (
-                    self.takes(&[IF, EXISTS]),
-                    self.several(|reader| reader.known_name("sequence"))?,
-                );
-                Statement::DropSequence { names, if_exists, cascade: self.cascades() }
+    pub(super) fn about_sequences(&mut self) -> Parsed<Option<Statement>> {
+        let creates =
+            self.takes(&[CREATE, SEQUENCE]) || self.takes_words("create unlogged sequence");
+        Ok(Some(if creates {
+            let if_not_exists = self.takes(&[IF, NOT, EXISTS]);
+            let (name, options) = (self.new_name("sequence")?, self.sequence_options(false)?);
+            Statement::CreateSequence { name, if_not_exists, options }
+        } else if self.takes(&[ALTER, SEQUENCE]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("sequence")?);
+            if self.takes(&[RENAME, TO]) {
+                let changes = vec![TableChange::Rename(self.name("sequence")?)];
+                Statement::AlterTable { name, if_exists, changes }
             } else {
-                return Ok(None);
-            },
-        ))
+                Statement::AlterSequence { name, if_exists, options: self.sequence_options(false)? }
+            }
+        } else if self.takes(&[DROP, SEQUENCE]) {
+            let (if_exists, names) = (self.takes(&[IF, EXISTS]), self.known_names("sequence")?);
+            Statement::DropSequence { names, if_exists, cascade: self.cascades() }
+        } else {
+            return Ok(None);
+        }))
     }
 
     /// The type `serial` of a column, if that follows.
@@ -62,7 +49,7 @@ impl Reader<'_> {
     }
 
     /// What `ALTER COLUMN` says of an identity, if that follows.
-    pub(super) fn identity_change(&mut self, column: &str) -> Result<Option<TableChange>, Problem> {
+    pub(super) fn identity_change(&mut self, column: &str) -> Parsed<Option<TableChange>> {
         let (column, start) = (column.to_owned(), self.parser.index());
         Ok(Some(if self.takes(&[ADD, GENERATED]) {
             self.identity(column, false)?
@@ -78,7 +65,7 @@ impl Reader<'_> {
         }))
     }
 
-    fn generated(&mut self) -> Result<Generated, Problem> {
+    fn generated(&mut self) -> Parsed<Generated> {
         if self.takes(&[ALWAYS]) {
             return Ok(Generated::Always);
         }
@@ -86,16 +73,12 @@ impl Reader<'_> {
     }
 
     /// What follows `GENERATED`.
-    pub(super) fn identity(
-        &mut self,
-        column: String,
-        is_new: bool,
-    ) -> Result<TableChange, Problem> {
+    pub(super) fn identity(&mut self, column: String, is_new: bool) -> Parsed<TableChange> {
         let (at, generated, mut options) =
             (self.here(), self.generated()?, SequenceOptions::default());
         if !self.takes(&[AS, IDENTITY]) {
             let message = "a generated column is not supported; compute it in a view";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         if self.parser.consume_token(&Token::LParen) {
             options = self.sequence_options(false)?;
@@ -105,15 +88,12 @@ impl Reader<'_> {
     }
 
     /// The clauses that follow. In `ALTER COLUMN`, each `has_set` before it.
-    fn sequence_options(&mut self, has_set: bool) -> Result<SequenceOptions, Problem> {
+    fn sequence_options(&mut self, has_set: bool) -> Parsed<SequenceOptions> {
         let mut options = SequenceOptions::default();
         loop {
             if self.takes(&[RESTART]) {
-                let has_number = self.takes(&[WITH])
-                    || matches!(
-                        self.parser.peek_token_ref().token,
-                        Token::Number(..) | Token::Minus
-                    );
+                let has_number =
+                    self.takes(&[WITH]) || matches!(self.peek(0), Token::Number(..) | Token::Minus);
                 options.restart = Some(has_number.then(|| self.integer()).transpose()?);
                 continue;
             }
@@ -127,7 +107,7 @@ impl Reader<'_> {
     }
 
     /// Returns whether one follows.
-    fn sequence_option(&mut self, options: &mut SequenceOptions) -> Result<bool, Problem> {
+    fn sequence_option(&mut self, options: &mut SequenceOptions) -> Parsed<bool> {
         self.refuse(&[CYCLE], "no number is given twice")?;
         if self.takes(&[START, WITH]) || self.takes(&[START]) {
             options.start = Some(self.integer()?);
@@ -160,9 +140,9 @@ impl Reader<'_> {
         Ok(true)
     }
 
-    pub(super) fn integer(&mut self) -> Result<i64, Problem> {
+    pub(super) fn integer(&mut self) -> Parsed<i64> {
         let sign = if self.parser.consume_token(&Token::Minus) { "-" } else { "" };
-        match format!("{sign}{}", self.parser.peek_token_ref().token).parse() {
+        match format!("{sign}{}", self.peek(0)).parse() {
             Ok(number) => {
                 self.parser.advance_token();
                 Ok(number)

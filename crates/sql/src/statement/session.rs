@@ -1,19 +1,18 @@
 //! `SET`, `RESET` and `SHOW` of a session's variables, `SHOW` of queries and snapshots, and what pools send to clean a session.
 
-use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use sqlparser::keywords::Keyword::{
     ALL, DEALLOCATE, DEFAULT, DISCARD, ISOLATION, LEVEL, LOCAL, PREPARE, RESET, SESSION, SET, SHOW,
     TEMP, TEMPORARY, TIME, TO, TRANSACTION, UNLISTEN, ZONE,
 };
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::changes::Discarded;
 use crate::variables::{Assigned, Lifetime};
 
 impl Reader<'_> {
     /// It takes any `SHOW`, so it is asked last.
-    pub(super) fn about_session(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_session(&mut self) -> Parsed<Option<Statement>> {
         Ok(Some(if self.takes(&[SHOW]) {
             self.show()?
         } else if self.takes(&[RESET, ALL]) {
@@ -47,7 +46,7 @@ impl Reader<'_> {
         }))
     }
 
-    fn show(&mut self) -> Result<Statement, Problem> {
+    fn show(&mut self) -> Parsed<Statement> {
         Ok(if self.takes_word("queries") {
             Statement::ShowQueries
         } else if self.takes_word("snapshots") {
@@ -61,7 +60,7 @@ impl Reader<'_> {
         })
     }
 
-    fn variable(&mut self) -> Result<Assigned, Problem> {
+    fn variable(&mut self) -> Parsed<Assigned> {
         let at = self.here();
         let name = if self.takes(&[TIME, ZONE]) {
             "timezone".to_owned()
@@ -70,31 +69,26 @@ impl Reader<'_> {
         } else {
             self.parser.parse_identifier()?.value
         };
-        Assigned::new(&name, None).map_err(|why| Problem::Unsupported(why.message, at))
+        Assigned::new(&name, None).map_err(|why| unsupported(why.message, at))
     }
 
     /// Those of one transaction, or of all later ones. Every level of isolation is serializable.
-    fn transaction_modes(&mut self, is_one: bool) -> Result<Statement, Problem> {
-        let (at, read_only) =
-            (self.here(), TransactionMode::AccessMode(TransactionAccessMode::ReadOnly));
-        let (name, value, lifetime) = match self
-            .parser
-            .parse_transaction_modes()?
-            .contains(&read_only)
-        {
+    fn transaction_modes(&mut self, is_one: bool) -> Parsed<Statement> {
+        let at = self.here();
+        let (name, value, lifetime) = match self.says_read_only()? {
             true if is_one => ("transaction_read_only", Some("on"), Lifetime::Transaction),
             true => {
                 let message =
                     "a session can't be READ ONLY; write BEGIN READ ONLY, or take a reader's token";
-                return Err(Problem::Unsupported(message.to_owned(), at));
+                return Err(unsupported(message, at));
             }
             false => ("transaction_isolation", None, Lifetime::Session),
         };
-        let assigned = Assigned::new(name, value).map_err(|why| Problem::Other(why.message, at))?;
+        let assigned = Assigned::new(name, value).map_err(|why| wrong(why.message, at))?;
         Ok(Statement::Set(assigned, lifetime))
     }
 
-    fn assigned(&mut self) -> Result<Assigned, Problem> {
+    fn assigned(&mut self) -> Parsed<Assigned> {
         let is_zone = self.parser.peek_keyword(TIME);
         let reset = self.variable()?;
         if !(is_zone || self.takes(&[TO])) {
@@ -105,7 +99,7 @@ impl Reader<'_> {
         }
         let (at, value) =
             (self.here(), self.several(|reader| Ok(reader.word_or_text()))?.join(", "));
-        Assigned::new(reset.name, Some(&value)).map_err(|why| Problem::Other(why.message, at))
+        Assigned::new(reset.name, Some(&value)).map_err(|why| wrong(why.message, at))
     }
 
     /// The next token, without its quotes.
@@ -119,7 +113,7 @@ impl Reader<'_> {
 
     /// Whether a name stands so many tokens ahead.
     pub(super) fn has_word(&self, ahead: usize, name: &str) -> bool {
-        matches!(&self.parser.peek_nth_token_ref(ahead).token, Token::Word(word) if word.value.eq_ignore_ascii_case(name))
+        matches!(self.peek(ahead), Token::Word(word) if word.value.eq_ignore_ascii_case(name))
     }
 
     pub(super) fn takes_word(&mut self, name: &str) -> bool {

@@ -2,12 +2,12 @@
 
 use sqlparser::keywords::Keyword::{CREATE, DROP, EXISTS, IF, NOT};
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement};
 
 const SNAPSHOT: &str = "snapshot";
 
 impl Reader<'_> {
-    pub(super) fn about_snapshots(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_snapshots(&mut self) -> Parsed<Option<Statement>> {
         let creates = self.parser.peek_keyword(CREATE);
         if !self.has_word(1, SNAPSHOT)
             || self.parser.parse_one_of_keywords(&[CREATE, DROP]).is_none()

@@ -6,23 +6,21 @@ use cortado_types::ValueReader;
 use sqlparser::ast::Ident;
 use sqlparser::keywords::Keyword;
 use sqlparser::keywords::Keyword::{
-    ADD, ALTER, AS, CASCADE, COLUMN, CREATE, DATA, DROP, EXISTS, FALSE, FORMAT, IF, KEY,
-    MATERIALIZED, NOT, NULL, PRIMARY, RESTRICT, SET, SHOW, STREAM, TRUE, TYPE, VIEW, VIEWS, WITH,
-    ZONE,
+    ADD, ALTER, AS, COLUMN, CREATE, DATA, DROP, EXISTS, FALSE, FORMAT, IF, KEY, MATERIALIZED, NOT,
+    NULL, PRIMARY, SET, SHOW, STREAM, TRUE, TYPE, VIEW, VIEWS, WITH, ZONE,
 };
 use sqlparser::parser::IsOptional;
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::catalog::Parameter;
 use crate::definitions::{NewStream, NewView, Setting, StreamChange, StreamColumn, ViewChange};
 use crate::error::Place;
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_streams(&mut self) -> Result<Option<Statement>, Problem> {
-        let is_of_streams =
-            self.parser.peek_nth_token(1).to_string().eq_ignore_ascii_case("streams");
+    pub(super) fn about_streams(&mut self) -> Parsed<Option<Statement>> {
+        let is_of_streams = self.peek(1).to_string().eq_ignore_ascii_case("streams");
         Ok(Some(if self.takes(&[CREATE, STREAM]) {
             Statement::CreateStream(self.new_stream()?)
         } else if self.takes(&[ALTER, STREAM]) {
@@ -33,11 +31,7 @@ impl Reader<'_> {
             }
         } else if self.takes(&[DROP, STREAM]) {
             let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("stream")?);
-            Statement::DropStream {
-                name,
-                if_exists,
-                cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
-            }
+            Statement::DropStream { name, if_exists, cascade: self.cascades() }
         } else if self.takes(&[CREATE, MATERIALIZED, VIEW]) {
             Statement::CreateView(self.new_view(false)?)
         } else if self.takes(&[CREATE, Keyword::OR, Keyword::REPLACE, MATERIALIZED, VIEW]) {
@@ -52,11 +46,8 @@ impl Reader<'_> {
             self.takes(&[Keyword::CONCURRENTLY]);
             Statement::AlterView { name: self.known_name("view")?, change: ViewChange::Refresh }
         } else if self.takes(&[DROP, MATERIALIZED, VIEW]) {
-            Statement::DropView {
-                if_exists: self.takes(&[IF, EXISTS]),
-                name: self.known_name("view")?,
-                cascade: !self.takes(&[RESTRICT]) && self.takes(&[CASCADE]),
-            }
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("view")?);
+            Statement::DropView { name, if_exists, cascade: self.cascades() }
         } else if self.takes(&[SHOW, VIEWS]) {
             Statement::ShowViews
         } else if self.takes(&[SHOW, MATERIALIZED, VIEWS]) {
@@ -69,14 +60,14 @@ impl Reader<'_> {
         }))
     }
 
-    fn acknowledges(&mut self) -> Result<bool, Problem> {
+    fn acknowledges(&mut self) -> Parsed<bool> {
         match self.takes_word("acknowledge") {
             true if !self.takes_word("warnings") => self.expected("WARNINGS"),
             acknowledges => Ok(acknowledges),
         }
     }
 
-    fn new_view(&mut self, replaces: bool) -> Result<NewView, Problem> {
+    fn new_view(&mut self, replaces: bool) -> Parsed<NewView> {
         let (if_not_exists, name) =
             (!replaces && self.takes(&[IF, NOT, EXISTS]), self.new_name("view")?);
         let options = self.options()?;
@@ -84,7 +75,7 @@ impl Reader<'_> {
         Ok(NewView { name, if_not_exists, options, query: self.query()?, replaces })
     }
 
-    fn view_change(&mut self) -> Result<ViewChange, Problem> {
+    fn view_change(&mut self) -> Parsed<ViewChange> {
         if self.takes(&[Keyword::RENAME, Keyword::TO]) {
             self.name("view").map(ViewChange::Rename)
         } else if self.takes(&[SET]) {
@@ -94,7 +85,7 @@ impl Reader<'_> {
         }
     }
 
-    fn new_stream(&mut self) -> Result<NewStream, Problem> {
+    fn new_stream(&mut self) -> Parsed<NewStream> {
         let (if_not_exists, name) = (self.takes(&[IF, NOT, EXISTS]), self.new_name("stream")?);
         let (mut columns, mut key, mut checks) = (Vec::new(), Vec::new(), Vec::new());
         self.list(|reader| {
@@ -106,61 +97,40 @@ impl Reader<'_> {
             let named = if reader.takes(&[PRIMARY, KEY]) {
                 reader.parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?
             } else {
-                let (column, is_key) = reader.column(&mut checks)?;
+                let name = reader.parser.parse_identifier()?.value;
+                let (column, is_key) = reader.typed(name, &mut checks)?;
                 if find(&columns, &column.name).is_some() {
-                    return Err(Problem::Other(
-                        format!("two columns are named '{}'", column.name),
-                        at,
-                    ));
+                    return Err(wrong(format!("two columns are named '{}'", column.name), at));
                 }
                 let named = is_key.then(|| Ident::new(&column.name));
                 columns.push(column);
                 Vec::from_iter(named)
             };
             if !key.is_empty() && !named.is_empty() {
-                return Err(Problem::Other(
-                    "a stream has one primary key; write PRIMARY KEY (a, b)".to_owned(),
-                    at,
-                ));
+                let message = "a stream has one primary key; write PRIMARY KEY (a, b)";
+                return Err(wrong(message, at));
             }
             key.extend(named);
             Ok(())
         })?;
         let mut primary_key = Vec::new();
         for Ident { value, span, .. } in key {
-            let wrong =
-                |how| Problem::Other(format!("PRIMARY KEY names '{value}'{how}"), span.start);
-            let column = find(&columns, &value).ok_or_else(|| wrong(", which is no column"))?;
+            let misnamed = |how| wrong(format!("PRIMARY KEY names '{value}'{how}"), span.start);
+            let column = find(&columns, &value).ok_or_else(|| misnamed(", which is no column"))?;
             if primary_key.contains(&column.name) {
-                return Err(wrong(" twice"));
+                return Err(misnamed(" twice"));
             }
             primary_key.push(column.name.clone());
         }
-        Ok(NewStream {
-            name,
-            if_not_exists,
-            columns,
-            primary_key,
-            checks,
-            options: self.options()?,
-        })
+        let options = self.options()?;
+        Ok(NewStream { name, if_not_exists, columns, primary_key, checks, options })
     }
 
-    /// A column, and whether it says `PRIMARY KEY`.
-    fn column(&mut self, checks: &mut Vec<Check>) -> Result<(StreamColumn, bool), Problem> {
-        let name = self.parser.parse_identifier()?.value;
-        self.typed(name, checks)
-    }
-
-    /// The same behind its name.
-    fn typed(
-        &mut self,
-        name: String,
-        checks: &mut Vec<Check>,
-    ) -> Result<(StreamColumn, bool), Problem> {
+    /// What follows the name of a column, and whether it says `PRIMARY KEY`.
+    fn typed(&mut self, name: String, checks: &mut Vec<Check>) -> Parsed<(StreamColumn, bool)> {
         let at = self.here();
-        let wrong = |why| Problem::Other(format!("column '{name}': {why}"), at);
-        let ty = spelling_of(&self.parser.parse_data_type()?).map_err(wrong)?;
+        let misfit = |why| wrong(format!("column '{name}': {why}"), at);
+        let ty = spelling_of(&self.parser.parse_data_type()?).map_err(misfit)?;
         let (mut column, mut is_key) =
             (StreamColumn { name: name.clone(), ty, ..StreamColumn::default() }, false);
         loop {
@@ -189,12 +159,12 @@ impl Reader<'_> {
             }
         }
         ValueReader::new(&column.ty, column.format.as_deref(), column.zone.as_deref())
-            .map_err(|error| wrong(error.into()))?;
+            .map_err(|error| misfit(error.into()))?;
         Ok((column, is_key))
     }
 
     /// A number, or `None` for the present time in any of PostgreSQL's spellings.
-    fn default(&mut self) -> Result<Option<String>, Problem> {
+    fn default(&mut self) -> Parsed<Option<String>> {
         const SPELLINGS: [&str; 6] = [
             "now()",
             "current_timestamp",
@@ -213,17 +183,17 @@ impl Reader<'_> {
         }
         let message = "a stream takes only DEFAULT now(), for the time of its events, and numbers as defaults; for \
                        other values, use coalesce in its views";
-        Err(Problem::Unsupported(message.to_owned(), at))
+        Err(unsupported(message, at))
     }
 
     /// `(data.model)` or `(resource."service.name")`, or a path as a plan spells it, in single quotes.
-    fn path(&mut self) -> Result<String, Problem> {
+    fn path(&mut self) -> Parsed<String> {
         self.parser.expect_token(&Token::LParen)?;
         let key = |key: Ident| match key.quote_style {
             Some('"' | '`') => format!("\"{}\"", key.value),
             _ => key.value,
         };
-        let path = self.dotted(key)?;
+        let path = self.dotted(key)?.join(".");
         if !self.parser.consume_token(&Token::RParen) {
             return self
                 .expected("')' behind a path such as data.model; expressions belong into views");
@@ -231,15 +201,7 @@ impl Reader<'_> {
         Ok(path)
     }
 
-    fn dotted(&mut self, spell: impl Fn(Ident) -> String) -> Result<String, Problem> {
-        let mut parts = vec![spell(self.parser.parse_identifier()?)];
-        while self.parser.consume_token(&Token::Period) {
-            parts.push(spell(self.parser.parse_identifier()?));
-        }
-        Ok(parts.join("."))
-    }
-
-    fn change(&mut self) -> Result<StreamChange, Problem> {
+    fn change(&mut self) -> Parsed<StreamChange> {
         if self.takes(&[Keyword::RENAME, Keyword::TO]) {
             return self.name("stream").map(StreamChange::Rename);
         }
@@ -253,7 +215,7 @@ impl Reader<'_> {
         }
         let no_new_check = || {
             let message = "only CREATE STREAM takes a CHECK; create another stream, and INSERT the events into it";
-            Err(Problem::Unsupported(message.to_owned(), at))
+            Err(unsupported(message, at))
         };
         if self.check()?.is_some() {
             return no_new_check();
@@ -269,7 +231,7 @@ impl Reader<'_> {
         if action == ALTER && !self.takes(&[TYPE]) && !self.takes(&[SET, DATA, TYPE]) {
             return self.expected("TYPE or DROP NOT NULL");
         }
-        let refused = |message: &str| Err(Problem::Other(message.to_owned(), at));
+        let refused = |message: &str| Err(wrong(message, at));
         let mut checks = Vec::new();
         match self.typed(name, &mut checks)? {
             _ if !checks.is_empty() => no_new_check(),
@@ -280,33 +242,29 @@ impl Reader<'_> {
             (column, _) if action == ADD => Ok(StreamChange::Add(column)),
             (
                 StreamColumn {
-                    name,
-                    ty,
-                    path: None,
-                    not_null: None | Some(false),
-                    default: None,
-                    format,
-                    zone,
-                    ..
+                    name, ty, path: None, not_null, default: None, format, zone, ..
                 },
                 _,
-            ) => Ok(StreamChange::Retype { column: name, ty, format, zone }),
+            ) if not_null != Some(true) => {
+                Ok(StreamChange::Retype { column: name, ty, format, zone })
+            }
             _ => refused(
                 "TYPE takes only FORMAT and ZONE; for anything else, drop the column and add it again",
             ),
         }
     }
 
-    fn options(&mut self) -> Result<Vec<Setting>, Problem> {
+    fn options(&mut self) -> Parsed<Vec<Setting>> {
         if self.takes(&[WITH]) { self.settings() } else { Ok(Vec::new()) }
     }
 
-    fn settings(&mut self) -> Result<Vec<Setting>, Problem> {
+    fn settings(&mut self) -> Parsed<Vec<Setting>> {
         let mut options: Vec<Setting> = Vec::new();
         self.list(|reader| {
-            let (at, key) = (reader.here(), reader.dotted(|part| part.value.to_lowercase())?);
+            let at = reader.here();
+            let key = reader.dotted(|part| part.value.to_lowercase())?.join(".");
             if options.iter().any(|other| other.key == key) {
-                return Err(Problem::Other(format!("the option '{key}' is given twice"), at));
+                return Err(wrong(format!("the option '{key}' is given twice"), at));
             }
             reader.parser.expect_token(&Token::Eq)?;
             options.push(Setting { key, value: reader.literal()?, place: Place::of(at) });
@@ -315,7 +273,7 @@ impl Reader<'_> {
         Ok(options)
     }
 
-    fn literal(&mut self) -> Result<Parameter, Problem> {
+    fn literal(&mut self) -> Parsed<Parameter> {
         let value = match self.parser.peek_token().token {
             Token::SingleQuotedString(text) => Parameter::Text(text),
             Token::Number(text, _) => Parameter::Number(text),

@@ -11,7 +11,7 @@ use sqlparser::keywords::Keyword::{
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::catalog;
 use crate::changes::{Assignment, NewTable, OnCommit, TableChange};
 use crate::definitions::Shown;
@@ -34,65 +34,57 @@ struct Listed {
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_tables(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_tables(&mut self) -> Parsed<Option<Statement>> {
         let mut creates = |what: &[Keyword]| {
             let replaces = self.takes(&[&[CREATE, OR, REPLACE], what].concat());
             (replaces || self.takes(&[&[CREATE], what].concat())).then_some(replaces)
         };
-        Ok(Some(
-            if let Some(replaces) = creates(&[TABLE]).or_else(|| creates(&[UNLOGGED, TABLE])) {
-                Statement::CreateTable(self.new_table(replaces, false)?)
-            } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
-                Statement::CreateTable(self.new_table(replaces, true)?)
-            } else if let Some(replaces) = creates(&[VIEW]) {
-                self.new_plain_view(replaces, false)?
-            } else if let Some(replaces) =
-                creates(&[TEMP, VIEW]).or_else(|| creates(&[TEMPORARY, VIEW]))
-            {
-                self.new_plain_view(replaces, true)?
-            } else if self.takes(&[ALTER, TABLE]) {
-                let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.only_table()?);
-                Statement::AlterTable {
-                    name,
-                    if_exists,
-                    changes: self.several(Self::table_changes)?.concat(),
-                }
-            } else if self.takes(&[ALTER, VIEW]) {
-                let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("view")?);
-                self.parser.expect_keywords(&[RENAME, TO])?;
-                Statement::AlterTable {
-                    name,
-                    if_exists,
-                    changes: vec![TableChange::Rename(self.name("view")?)],
-                }
-            } else if self.takes(&[DROP, TABLE]) {
-                self.drop(ObjectKind::Table, "table")?
-            } else if self.takes(&[DROP, VIEW]) {
-                self.drop(ObjectKind::View, "view")?
-            } else if self.takes(&[SHOW, TABLES]) {
-                Statement::ShowTables
-            } else if self.takes(&[SHOW, CREATE]) {
-                let is_materialized = self.takes(&[MATERIALIZED]);
-                let (shown, what) =
-                    match self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])? {
-                        TABLE => (Shown::Table, "table"),
-                        STREAM => (Shown::Stream, "stream"),
-                        _ if is_materialized => (Shown::MaterializedView, "view"),
-                        _ => (Shown::View, "view"),
-                    };
-                Statement::ShowCreate(shown, self.known_name(what)?)
-            } else if self.takes(&[VACUUM]) {
-                self.takes(&[FULL]);
-                self.takes(&[ANALYZE]);
-                let has_name = self.parser.peek_token_ref().token != Token::EOF;
-                Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
-            } else {
-                return Ok(None);
-            },
-        ))
+        let lasting = creates(&[TABLE]).or_else(|| creates(&[UNLOGGED, TABLE]));
+        Ok(Some(if let Some(replaces) = lasting {
+            Statement::CreateTable(self.new_table(replaces, false)?)
+        } else if let Some(replaces) = TEMPORARY_TABLE.into_iter().find_map(&mut creates) {
+            Statement::CreateTable(self.new_table(replaces, true)?)
+        } else if let Some(replaces) = creates(&[VIEW]) {
+            self.new_plain_view(replaces, false)?
+        } else if let Some(replaces) =
+            creates(&[TEMP, VIEW]).or_else(|| creates(&[TEMPORARY, VIEW]))
+        {
+            self.new_plain_view(replaces, true)?
+        } else if self.takes(&[ALTER, TABLE]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.only_table()?);
+            let changes = self.several(Self::table_changes)?.concat();
+            Statement::AlterTable { name, if_exists, changes }
+        } else if self.takes(&[ALTER, VIEW]) {
+            let (if_exists, name) = (self.takes(&[IF, EXISTS]), self.known_name("view")?);
+            self.parser.expect_keywords(&[RENAME, TO])?;
+            let changes = vec![TableChange::Rename(self.name("view")?)];
+            Statement::AlterTable { name, if_exists, changes }
+        } else if self.takes(&[DROP, TABLE]) {
+            self.drop(ObjectKind::Table, "table")?
+        } else if self.takes(&[DROP, VIEW]) {
+            self.drop(ObjectKind::View, "view")?
+        } else if self.takes(&[SHOW, TABLES]) {
+            Statement::ShowTables
+        } else if self.takes(&[SHOW, CREATE]) {
+            let is_materialized = self.takes(&[MATERIALIZED]);
+            let (shown, what) = match self.parser.expect_one_of_keywords(&[TABLE, STREAM, VIEW])? {
+                TABLE => (Shown::Table, "table"),
+                STREAM => (Shown::Stream, "stream"),
+                _ if is_materialized => (Shown::MaterializedView, "view"),
+                _ => (Shown::View, "view"),
+            };
+            Statement::ShowCreate(shown, self.known_name(what)?)
+        } else if self.takes(&[VACUUM]) {
+            self.takes(&[FULL]);
+            self.takes(&[ANALYZE]);
+            let has_name = *self.peek(0) != Token::EOF;
+            Statement::Vacuum(has_name.then(|| self.known_name("table")).transpose()?)
+        } else {
+            return Ok(None);
+        }))
     }
 
-    fn new_plain_view(&mut self, replaces: bool, is_temporary: bool) -> Result<Statement, Problem> {
+    fn new_plain_view(&mut self, replaces: bool, is_temporary: bool) -> Parsed<Statement> {
         let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
         let name = if is_temporary { self.word("view")? } else { self.new_name("view")? };
         let columns = self.column_names()?;
@@ -100,14 +92,13 @@ impl Reader<'_> {
         let (at, query) = (self.here(), self.query()?);
         if waits_for_locks(&query.text) {
             let message = "a view locks no rows; write FOR UPDATE in the query that reads it";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         Ok(Statement::CreateQuery { name, is_temporary, if_not_exists, replaces, columns, query })
     }
 
-    fn drop(&mut self, kind: ObjectKind, word: &str) -> Result<Statement, Problem> {
-        let (if_exists, names) =
-            (self.takes(&[IF, EXISTS]), self.several(|reader| reader.known_name(word))?);
+    fn drop(&mut self, kind: ObjectKind, word: &str) -> Parsed<Statement> {
+        let (if_exists, names) = (self.takes(&[IF, EXISTS]), self.known_names(word)?);
         Ok(Statement::Drop { kind, names, if_exists, cascade: self.cascades() })
     }
 
@@ -117,27 +108,24 @@ impl Reader<'_> {
     }
 
     /// The name of a table. No table inherits from it, so `ONLY` changes nothing.
-    pub(super) fn only_table(&mut self) -> Result<String, Problem> {
+    pub(super) fn only_table(&mut self) -> Parsed<String> {
         let is_name = ["add", "alter", "drop", "rename"].iter().any(|verb| self.has_word(1, verb));
-        if !is_name && matches!(self.parser.peek_nth_token_ref(1).token, Token::Word(_)) {
+        if !is_name && matches!(self.peek(1), Token::Word(_)) {
             self.takes(&[ONLY]);
         }
         self.known_name("table")
     }
 
-    fn new_table(&mut self, replaces: bool, is_temporary: bool) -> Result<NewTable, Problem> {
+    fn new_table(&mut self, replaces: bool, is_temporary: bool) -> Parsed<NewTable> {
         let if_not_exists = !replaces && self.takes(&[IF, NOT, EXISTS]);
         let (at, schema, name) = (self.here(), self.schema()?, self.word("table")?);
         let is_temporary = is_temporary || schema == catalog::TEMPORARY;
         if is_temporary && !schema.is_empty() && schema != catalog::TEMPORARY {
             let schema = schema.trim_end_matches('.');
-            return Err(Problem::Other(
-                format!("a temporary table can't be in the schema {schema}"),
-                at,
-            ));
+            return Err(wrong(format!("a temporary table can't be in the schema {schema}"), at));
         }
         let name = if is_temporary { name } else { schema + &name };
-        let has_list = self.parser.peek_token_ref().token == Token::LParen;
+        let has_list = *self.peek(0) == Token::LParen;
         let (mut checks, mut later) = Default::default();
         let listed = has_list.then(|| self.table_columns(&mut checks, &mut later)).transpose()?;
         self.storage_clauses()?;
@@ -147,14 +135,8 @@ impl Reader<'_> {
             None if self.takes(&[AS]) => {
                 let query = self.query()?;
                 let is_empty = !self.takes(&[WITH, DATA]) && self.takes(&[WITH, NO, DATA]);
-                (
-                    if is_empty {
-                        without_rows(&format!("* FROM ({}\n)", query.text))
-                    } else {
-                        query
-                    },
-                    Vec::new(),
-                )
+                let empty = is_empty.then(|| without_rows(&format!("* FROM ({}\n)", query.text)));
+                (empty.unwrap_or(query), Vec::new())
             }
             None => return self.expected("AS or a list of columns"),
         };
@@ -177,7 +159,7 @@ impl Reader<'_> {
         &mut self,
         checks: &mut Vec<Check>,
         later: &mut Vec<TableChange>,
-    ) -> Result<(Query, Vec<Constraints>), Problem> {
+    ) -> Parsed<(Query, Vec<Constraints>)> {
         let (at, mut columns, mut keys) = (self.here(), Vec::new(), Vec::new());
         self.list(|reader| {
             if let Some(check) = reader.check()? {
@@ -200,25 +182,19 @@ impl Reader<'_> {
         later.sort_by_key(|change| matches!(change, TableChange::AddForeignKey(_)));
         if keys.len() + columns.iter().filter(|column| column.constraints.key.is_some()).count() > 1
         {
-            return Err(Problem::Other(
-                "a table has one primary key; write PRIMARY KEY (a, b)".to_owned(),
-                at,
-            ));
+            return Err(wrong("a table has one primary key; write PRIMARY KEY (a, b)", at));
         }
         for (place, name) in keys.iter().flatten().enumerate() {
-            let alike = columns
-                .iter_mut()
-                .filter(|column| column.name.to_lowercase() == name.to_lowercase());
-            let column = alike
-                .max_by_key(|column| column.name == *name)
-                .filter(|column| column.constraints.key.is_none());
-            let wrong = || {
-                Problem::Other(
-                    format!("PRIMARY KEY names '{name}' twice, or no column has that name"),
-                    at,
-                )
+            let alike =
+                columns.iter_mut().filter(|own| own.name.to_lowercase() == name.to_lowercase());
+            let column = alike.max_by_key(|column| column.name == *name);
+            let Some(Listed { constraints, .. }) =
+                column.filter(|own| own.constraints.key.is_none())
+            else {
+                let message =
+                    format!("PRIMARY KEY names '{name}' twice, or no column has that name");
+                return Err(wrong(message, at));
             };
-            let constraints = &mut column.ok_or_else(wrong)?.constraints;
             (constraints.key, constraints.not_null) = (Some(place), true);
         }
         let (items, constraints): (Vec<_>, _) =
@@ -227,30 +203,24 @@ impl Reader<'_> {
     }
 
     /// `[CONSTRAINT name] CHECK (…)`, if that follows.
-    pub(super) fn check(&mut self) -> Result<Option<Check>, Problem> {
+    pub(super) fn check(&mut self) -> Parsed<Option<Check>> {
         let at = if self.parser.peek_keyword(CONSTRAINT) { 2 } else { 0 };
-        if !self.has_word(at, "check")
-            || self.parser.peek_nth_token_ref(at + 1).token != Token::LParen
-        {
+        if !self.has_word(at, "check") || *self.peek(at + 1) != Token::LParen {
             return Ok(None);
         }
         let name = if self.takes(&[CONSTRAINT]) { self.folded_name()? } else { String::new() };
         self.parser.expect_keyword_is(CHECK)?;
         self.parser.expect_token(&Token::LParen)?;
-        let condition = self.fragment(Parser::parse_expr)?;
+        let condition = self.expression()?;
         self.parser.expect_token(&Token::RParen)?;
         Ok(Some(Check { name, condition, ..Check::default() }))
     }
 
-    fn listed(&mut self, checks: &mut Vec<Check>) -> Result<Listed, Problem> {
+    fn listed(&mut self, checks: &mut Vec<Check>) -> Parsed<Listed> {
         let (written, mut later) = (self.parser.parse_identifier()?, Vec::new());
         // The dialect says whether a name without quotes keeps its case.
-        let alias = if written.quote_style.is_some() {
-            quoted(&written.value)
-        } else {
-            written.value.clone()
-        };
-        let name = written.value;
+        let (name, is_quoted) = (written.value, written.quote_style.is_some());
+        let alias = if is_quoted { quoted(&name) } else { name.clone() };
         let item = match self.serial(&name) {
             Some(identity) => {
                 later.push(identity);
@@ -265,7 +235,7 @@ impl Reader<'_> {
                 checks.push(check);
                 continue;
             }
-            let own = self.takes(&[CONSTRAINT]).then(|| self.folded_name()).transpose()?;
+            let own = self.after(&[CONSTRAINT], Self::folded_name)?;
             if self.takes(&[PRIMARY, KEY]) {
                 (constraints.key, constraints.not_null) = (Some(0), true);
                 later.extend(own.map(TableChange::NameKey));
@@ -291,7 +261,7 @@ impl Reader<'_> {
     }
 
     /// One action of `ALTER TABLE`.
-    fn table_changes(&mut self) -> Result<Vec<TableChange>, Problem> {
+    fn table_changes(&mut self) -> Parsed<Vec<TableChange>> {
         Ok(vec![if self.takes(&[RENAME, TO]) {
             TableChange::Rename(self.name("table")?)
         } else if self.takes(&[RENAME, CONSTRAINT]) {
@@ -314,7 +284,7 @@ impl Reader<'_> {
         }])
     }
 
-    fn new_column(&mut self) -> Result<TableChange, Problem> {
+    fn new_column(&mut self) -> Parsed<TableChange> {
         self.takes(&[COLUMN]);
         let (if_not_exists, mut checks) = (self.takes(&[IF, NOT, EXISTS]), Vec::new());
         let Listed { name, item, mut constraints, mut later } = self.listed(&mut checks)?;
@@ -325,21 +295,14 @@ impl Reader<'_> {
             later[..=at].rotate_right(1);
             let not_null = std::mem::take(&mut constraints.not_null)
                 .then(|| TableChange::NotNull { column: name.clone(), is_set: true });
-            later.splice(
-                1..1,
-                constraints.key.take().map(|_| TableChange::AddKey(vec![name])).or(not_null),
-            );
+            let key = constraints.key.take().map(|_| TableChange::AddKey(vec![name]));
+            later.splice(1..1, key.or(not_null));
         }
-        Ok(TableChange::Add {
-            query: without_rows(&item),
-            constraints,
-            checks,
-            later,
-            if_not_exists,
-        })
+        let query = without_rows(&item);
+        Ok(TableChange::Add { query, constraints, checks, later, if_not_exists })
     }
 
-    fn column_change(&mut self) -> Result<TableChange, Problem> {
+    fn column_change(&mut self) -> Parsed<TableChange> {
         let verb = self.parser.expect_one_of_keywords(&[ADD, DROP, RENAME, ALTER])?;
         self.takes(&[COLUMN]);
         let (if_exists, column) =
@@ -351,15 +314,10 @@ impl Reader<'_> {
             let to = self.parser.parse_identifier()?;
             TableChange::RenameColumn { column, is_quoted: to.quote_style.is_some(), to: to.value }
         } else if self.takes(&[TYPE]) || self.takes(&[SET, DATA, TYPE]) {
-            let query = without_rows(&null_of(
-                &self.parser.parse_data_type()?.to_string(),
-                &quoted(&column),
-            ));
+            let ty = self.parser.parse_data_type()?.to_string();
+            let query = without_rows(&null_of(&ty, &quoted(&column)));
             self.refuse(&[COLLATE], "texts are compared by their bytes")?;
-            TableChange::Type {
-                query,
-                using: self.takes(&[USING]).then(|| self.new_value()).transpose()?,
-            }
+            TableChange::Type { query, using: self.after(&[USING], Self::new_value)? }
         } else if let Some(change) = self.identity_change(&column)? {
             change
         } else if self.column_storage()? {
@@ -370,10 +328,8 @@ impl Reader<'_> {
                 return Ok(TableChange::NotNull { column, is_set });
             }
             self.parser.expect_keyword_is(DEFAULT)?;
-            TableChange::Default(Assignment {
-                column,
-                value: is_set.then(|| self.fragment(Parser::parse_expr)).transpose()?,
-            })
+            let value = is_set.then(|| self.expression()).transpose()?;
+            TableChange::Default(Assignment { column, value })
         })
     }
 }

@@ -4,12 +4,11 @@ use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword::{
     ALTER, ANALYZE, COLUMN, COMMENT, CONCURRENTLY, CREATE, DROP, EXISTS, IF, INCLUDE, INDEX, IS,
     NOT, NULL, ON, RENAME, SEQUENCE, SET, TABLE, TABLESPACE, TO, UNIQUE, USING, VERBOSE, VIEW,
-    WHERE, WITH,
+    WITH,
 };
-use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement};
+use super::{Parsed, Reader, Statement, unsupported, wrong};
 use crate::catalog::key_prefix;
 use crate::constraints::{IndexKind, NewIndex};
 use crate::query::{Query, quoted, quoted_key};
@@ -28,7 +27,7 @@ const STORAGE: [&str; 8] = [
 
 impl Reader<'_> {
     /// `None` if the statement is about something else.
-    pub(super) fn about_tuning(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn about_tuning(&mut self) -> Parsed<Option<Statement>> {
         Ok(Some(if self.takes(&[CREATE, UNIQUE, INDEX]) {
             self.new_index(IndexKind::Unique)?
         } else if self.takes(&[CREATE, INDEX]) {
@@ -46,31 +45,31 @@ impl Reader<'_> {
         } else if self.takes_words("create extension if not exists") {
             let at = self.here();
             if self.folded_name()? != "plpgsql" {
-                return Err(Problem::Unsupported("extensions are not supported".to_owned(), at));
+                return Err(unsupported("extensions are not supported", at));
             }
             self.takes(&[WITH]);
             self.takes_words("schema pg_catalog");
             Statement::KeepExtension
         } else if self.takes(&[ANALYZE]) {
             self.takes(&[VERBOSE]);
-            let has_tables = self.parser.peek_token_ref().token != Token::EOF;
+            let has_tables = *self.peek(0) != Token::EOF;
             Statement::Analyze(if has_tables { self.several(Self::analyzed)? } else { Vec::new() })
         } else {
             return Ok(None);
         }))
     }
 
-    fn index_name(&mut self) -> Result<String, Problem> {
+    fn index_name(&mut self) -> Parsed<String> {
         Ok(self.schema()? + &self.folded_name()?)
     }
 
-    fn new_index(&mut self, kind: IndexKind) -> Result<Statement, Problem> {
+    fn new_index(&mut self, kind: IndexKind) -> Parsed<Statement> {
         self.takes(&[CONCURRENTLY]);
         let (at, if_not_exists) = (self.here(), self.takes(&[IF, NOT, EXISTS]));
         let own = (!self.parser.peek_keyword(ON)).then(|| self.folded_name()).transpose()?;
         self.parser.expect_keyword_is(ON)?;
         let (name, mut values) = (self.only_table()?, Vec::new());
-        let method = self.takes(&[USING]).then(|| self.folded_name()).transpose()?;
+        let method = self.after(&[USING], Self::folded_name)?;
         let mut index = NewIndex { name: own, kind, method, ..NewIndex::default() };
         self.list(|reader| {
             let (value, mut rest) = (reader.parser.parse_expr()?, String::new());
@@ -93,30 +92,27 @@ impl Reader<'_> {
         }
         self.distinct_nulls()?;
         self.storage_clauses()?;
-        let condition =
-            self.takes(&[WHERE]).then(|| self.fragment(Parser::parse_expr)).transpose()?;
+        let condition = self.condition()?;
         if kind == IndexKind::Unique
             && (condition.is_some() || index.items.iter().any(|(column, _)| column.is_none()))
         {
             let message = "a unique index takes only columns, and no WHERE; keep the value in a column that is null in other rows";
-            return Err(Problem::Unsupported(message.to_owned(), at));
+            return Err(unsupported(message, at));
         }
         index.clauses.extend(condition.iter().map(|condition| format!(" WHERE {condition}")));
         values.extend(condition);
         Ok(Statement::CreateIndex { query: selecting(values, &name), name, index, if_not_exists })
     }
 
-    fn comment(&mut self) -> Result<Statement, Problem> {
+    fn comment(&mut self) -> Parsed<Statement> {
         let at = self.here();
-        let (name, column) = match self
-            .parser
-            .parse_one_of_keywords(&[TABLE, VIEW, SEQUENCE, COLUMN])
-        {
+        let kind = self.parser.parse_one_of_keywords(&[TABLE, VIEW, SEQUENCE, COLUMN]);
+        let (name, column) = match kind {
             Some(COLUMN) => self.column_of_table().map(|(table, column)| (table, Some(column)))?,
             Some(_) => (self.known_name("table")?, None),
             None => {
                 let message = "COMMENT ON takes a TABLE, a VIEW, a SEQUENCE or a COLUMN";
-                return Err(Problem::Unsupported(message.to_owned(), at));
+                return Err(unsupported(message, at));
             }
         };
         self.parser.expect_keyword_is(IS)?;
@@ -132,29 +128,20 @@ impl Reader<'_> {
     }
 
     /// `table.column`, maybe behind a schema.
-    pub(super) fn column_of_table(&mut self) -> Result<(String, String), Problem> {
-        let (at, mut parts) = (self.here(), self.name_parts()?);
+    pub(super) fn column_of_table(&mut self) -> Parsed<(String, String)> {
+        let (at, mut parts) = (self.here(), self.dotted(|part| part.value)?);
         let (Some(column), Some(table)) = (parts.pop(), parts.pop()) else {
-            return Err(Problem::Other("write the table before the column".to_owned(), at));
+            return Err(wrong("write the table before the column", at));
         };
         let schema = parts.pop().map(|schema| key_prefix(&schema)).unwrap_or_default();
         Ok((schema + &crate::syntax::catalog_key(&table), column))
     }
 
-    /// Names with periods between them.
-    fn name_parts(&mut self) -> Result<Vec<String>, Problem> {
-        let mut parts = vec![self.parser.parse_identifier()?.value];
-        while self.parser.consume_token(&Token::Period) {
-            parts.push(self.parser.parse_identifier()?.value);
-        }
-        Ok(parts)
-    }
-
     /// Skips what follows a table or an index, and only says how PostgreSQL stores it.
-    pub(super) fn storage_clauses(&mut self) -> Result<(), Problem> {
+    pub(super) fn storage_clauses(&mut self) -> Parsed<()> {
         self.takes_words("using heap");
         self.takes_words("without oids");
-        if self.parser.peek_nth_token_ref(1).token == Token::LParen && self.takes(&[WITH]) {
+        if *self.peek(1) == Token::LParen && self.takes(&[WITH]) {
             self.storage_parameters()?;
         }
         if self.takes(&[TABLESPACE]) || self.takes(&[USING, INDEX, TABLESPACE]) {
@@ -163,12 +150,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn storage_parameters(&mut self) -> Result<(), Problem> {
+    fn storage_parameters(&mut self) -> Parsed<()> {
         self.list(|reader| {
-            let (at, name) = (reader.here(), reader.name_parts()?.concat().to_lowercase());
+            let at = reader.here();
+            let name = reader.dotted(|part| part.value)?.concat().to_lowercase();
             if !STORAGE.iter().any(|start| name.starts_with(start)) {
                 let message = format!("'{name}' is not supported; a table takes only PostgreSQL's parameters of storage, without effect");
-                return Err(Problem::Unsupported(message, at));
+                return Err(unsupported(message, at));
             }
             if reader.parser.consume_token(&Token::Eq) {
                 let _ = reader.parser.consume_token(&Token::Minus);
@@ -179,10 +167,8 @@ impl Reader<'_> {
     }
 
     /// Skips such an action of `ALTER TABLE`, if one follows.
-    pub(super) fn storage_change(&mut self) -> Result<bool, Problem> {
-        if self.parser.peek_nth_token_ref(1).token == Token::LParen
-            && (self.takes(&[SET]) || self.takes_word("reset"))
-        {
+    pub(super) fn storage_change(&mut self) -> Parsed<bool> {
+        if *self.peek(1) == Token::LParen && (self.takes(&[SET]) || self.takes_word("reset")) {
             self.storage_parameters()?;
         } else if self.takes(&[SET, TABLESPACE]) || self.takes_words("cluster on") {
             self.parser.parse_identifier()?;
@@ -193,7 +179,7 @@ impl Reader<'_> {
     }
 
     /// The same for `ALTER COLUMN`.
-    pub(super) fn column_storage(&mut self) -> Result<bool, Problem> {
+    pub(super) fn column_storage(&mut self) -> Parsed<bool> {
         if self.takes_words("set statistics") {
             return self.integer().map(|_| true);
         }
@@ -201,7 +187,7 @@ impl Reader<'_> {
         Ok(follows.then(|| self.parser.parse_identifier()).transpose()?.is_some())
     }
 
-    fn analyzed(&mut self) -> Result<Query, Problem> {
+    fn analyzed(&mut self) -> Parsed<Query> {
         let (table, columns) = (self.known_name("table")?, self.column_names()?);
         Ok(selecting(columns.iter().map(|name| quoted(name)).collect(), &table))
     }

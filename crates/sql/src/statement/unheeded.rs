@@ -15,8 +15,8 @@ use sqlparser::keywords::Keyword::{
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
-use crate::error::{Place, SqlError};
-use crate::keywords::{keyword_of, unreserve};
+use crate::error::SqlError;
+use crate::keywords::{is_significant, keyword_of, unreserve};
 use crate::syntax;
 
 /// The fractional digits of an interval's seconds that PostgreSQL has, and that we have.
@@ -24,11 +24,7 @@ const MICROSECOND_DIGITS: u32 = 6;
 const NANOSECOND_DIGITS: u32 = 9;
 
 fn refusal(message: impl ToString, at: &TokenWithSpan) -> SqlError {
-    SqlError::new(message.to_string(), Place::of(at.span.start)).coded(SqlState::UNSUPPORTED)
-}
-
-fn is_significant(placed: &TokenWithSpan) -> bool {
-    !matches!(placed.token, Token::Whitespace(_))
+    SqlError::at(SqlState::UNSUPPORTED, message.to_string(), at.span.start)
 }
 
 /// Refuses a change in parentheses, unless it is `heeded`. The binder would miss one in a `WITH` query that nothing reads.
@@ -40,7 +36,7 @@ pub(super) fn check_changes(
     parses: impl FnOnce(&[TokenWithSpan]) -> bool,
 ) -> Result<(), SqlError> {
     let (mut depth, mut follows_parenthesis, mut verbs) = (0, false, Vec::new());
-    for (at, placed) in tokens.iter().enumerate().filter(|(_, placed)| is_significant(placed)) {
+    for (at, placed) in tokens.iter().enumerate().filter(|(_, own)| is_significant(&own.token)) {
         let is_verb = matches!(keyword_of(&placed.token), INSERT | UPDATE | DELETE | MERGE)
             && !heeded.contains(&placed.span.start);
         verbs.extend((is_verb && follows_parenthesis && depth > 0).then_some(at));
@@ -64,7 +60,7 @@ pub(super) fn check_changes(
 
 /// Refuses the other such clauses, in tokens whose syntax is checked. Call it within [`cortado_expr::fuel::run`].
 pub(super) fn check_clauses(tokens: &[TokenWithSpan]) -> Result<(), SqlError> {
-    let placed = Vec::from_iter(tokens.iter().filter(|placed| is_significant(placed)));
+    let placed = Vec::from_iter(tokens.iter().filter(|placed| is_significant(&placed.token)));
     let (words, mut calls) = (Vec::from_iter(placed.iter().map(|one| &one.token)), Vec::new());
     for (at, first) in placed.iter().enumerate() {
         match (keyword_of(&first.token), &words[at + 1..]) {

@@ -7,7 +7,7 @@ use sqlparser::keywords::Keyword::{
 use sqlparser::parser::{IsOptional, Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
-use super::{Problem, Reader, Statement, With, WithPart};
+use super::{Parsed, Reader, Statement, With, WithPart, unsupported};
 use crate::catalog::CHANGED_BY;
 use crate::changes::Insert;
 use crate::query::{Query, quoted};
@@ -23,7 +23,7 @@ struct Item {
 
 impl Reader<'_> {
     /// `None` if the statement has no `WITH`, or only reads.
-    pub(super) fn changing_with(&mut self) -> Result<Option<Statement>, Problem> {
+    pub(super) fn changing_with(&mut self) -> Parsed<Option<Statement>> {
         let start = self.here();
         if !self.takes(&[WITH]) {
             return Ok(None);
@@ -33,7 +33,7 @@ impl Reader<'_> {
         if only_reads && self.takes_words("merge into") {
             if items.iter().any(|item| self.has_word(0, &item.name)) {
                 let message = "a WITH query has the name of the table; give it another one";
-                return Err(Problem::Unsupported(message.to_owned(), self.here()));
+                return Err(unsupported(message, self.here()));
             }
             return self.merge(clause_of(&items, is_recursive)).map(Some);
         }
@@ -71,7 +71,7 @@ impl Reader<'_> {
         Ok(Some(Statement::With(Box::new(with))))
     }
 
-    fn item(&mut self) -> Result<Item, Problem> {
+    fn item(&mut self) -> Parsed<Item> {
         let Some((name, columns)) = self.parser.maybe_parse(before_change)? else {
             let mut name = String::new();
             let text = self.fragment(|parser| {
