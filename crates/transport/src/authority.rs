@@ -9,7 +9,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{NodeId, content_hash};
-use rcgen::string::Ia5String;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, SanType,
@@ -42,26 +41,17 @@ pub struct Issued {
 
 /// Why an authority could not be made, read or used.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum AuthorityError {
     /// A name that is not possible in a certificate.
     #[error(transparent)]
     Name(#[from] IdentityError),
     /// A file could not be read or written.
-    #[error("{path}: {source}", path = path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What went wrong.
-        source: io::Error,
-    },
+    #[error("{path}: {source}")]
+    File { path: PathBuf, source: io::Error },
     /// The file holds something else.
-    #[error("{path} is not an authority's certificate and key: {reason}", path = path.display())]
-    NotAuthority {
-        /// The file.
-        path: PathBuf,
-        /// Why not.
-        reason: String,
-    },
+    #[error("{path} is not an authority's certificate and key: {reason}")]
+    NotAuthority { path: PathBuf, reason: String },
     /// The certificate could not be made.
     #[error("certificate could not be made: {0}")]
     Issue(#[from] rcgen::Error),
@@ -78,7 +68,7 @@ impl Authority {
         // Authorities must differ in their subject, or a verifier would take one for another.
         let mark = content_hash(key.public_key_raw());
         let subject = format!("Cortado {cluster} {party} authority {mark:016x}");
-        let mut params = params(&subject, &identity, &[])?;
+        let mut params = params(&subject, &identity)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let certificate_pem = params.self_signed(&key)?.pem();
@@ -149,12 +139,11 @@ impl Authority {
     ) -> Result<Issued, AuthorityError> {
         self.expect_party(Party::Peer)?;
         let identity = Identity::Node { cluster: self.cluster.clone(), node };
-        let mut alternatives = Vec::with_capacity(names.len() + addresses.len());
+        let mut params = params(node.as_str(), &identity)?;
         for name in names {
-            alternatives.push(SanType::DnsName(Ia5String::try_from(name.as_str())?));
+            params.subject_alt_names.push(SanType::DnsName(name.as_str().try_into()?));
         }
-        alternatives.extend(addresses.iter().map(|address| SanType::IpAddress(*address)));
-        let mut params = params(node.as_str(), &identity, &alternatives)?;
+        params.subject_alt_names.extend(addresses.iter().copied().map(SanType::IpAddress));
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         self.issue(params)
@@ -169,7 +158,7 @@ impl Authority {
         let name = checked_name(name)?;
         let caller = Caller::new(name, role);
         let identity = Identity::Client { cluster: self.cluster.clone(), caller };
-        let mut params = params(name, &identity, &[])?;
+        let mut params = params(name, &identity)?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         self.issue(params)
     }
@@ -202,11 +191,7 @@ impl Issued {
     }
 }
 
-fn params(
-    subject: &str,
-    identity: &Identity,
-    alternatives: &[SanType],
-) -> Result<CertificateParams, AuthorityError> {
+fn params(subject: &str, identity: &Identity) -> Result<CertificateParams, AuthorityError> {
     let mut params = CertificateParams::default();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let years = i32::try_from(now.as_secs() / 31_556_952).unwrap_or(0);
@@ -214,9 +199,7 @@ fn params(
     params.not_after = rcgen::date_time_ymd(1970 + years.min(1000) + VALID_YEARS, 1, 1);
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, subject);
-    params.subject_alt_names =
-        vec![SanType::URI(Ia5String::try_from(identity.to_string().as_str())?)];
-    params.subject_alt_names.extend_from_slice(alternatives);
+    params.subject_alt_names = vec![SanType::URI(identity.to_string().as_str().try_into()?)];
     Ok(params)
 }
 

@@ -90,15 +90,7 @@ impl NetworkFaults {
                 }
                 Disturbance::Delay { ms } => delay = delay.max(Duration::from_millis((*ms).into())),
                 Disturbance::Loss { percent: share } => percent = percent.max(*share),
-                Disturbance::Cut(_)
-                | Disturbance::Mute(_)
-                | Disturbance::Deaf(_)
-                | Disturbance::CutData(_)
-                | Disturbance::MuteData(_)
-                | Disturbance::DeafData(_)
-                | Disturbance::DiskHang
-                | Disturbance::LoopStall
-                | Disturbance::DiskFull => {}
+                _ => {}
             }
         }
         if percent == 0 && delay.is_zero() {

@@ -36,15 +36,11 @@ const SERVER_NAME: &str = "cortado";
 
 /// Why an endpoint could not be created.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum EndpointError {
     /// The socket could not be opened.
     #[error("UDP port {address} can't be used: {source}")]
-    Bind {
-        /// The requested address.
-        address: SocketAddr,
-        /// What went wrong.
-        source: io::Error,
-    },
+    Bind { address: SocketAddr, source: io::Error },
     /// The certificates can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -209,11 +205,8 @@ impl Endpoint {
                 // Can't fail, since `may_retry` returned true.
                 let _ = incoming.retry();
             } else {
-                return Some(Handshake {
-                    incoming,
-                    endpoint: self.clone(),
-                    _open: self.handshakes.clone(),
-                });
+                let _open = Arc::clone(&self.handshakes);
+                return Some(Handshake { incoming, endpoint: self.clone(), _open });
             }
         }
     }

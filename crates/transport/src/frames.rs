@@ -74,15 +74,14 @@ impl FrameReader {
     /// # Errors
     /// If the stream is lost, ends within a frame, or announces one over the limit.
     pub async fn next(&mut self) -> Result<Option<Bytes>, ReadError> {
+        let Some(expected) = self.peek_len().await? else { return Ok(None) };
         loop {
-            if let Some(frame) = self.assemble()? {
+            if let Some(frame) = self.assemble(expected) {
+                self.expected = None;
                 return Ok(Some(frame));
             }
-            match self.stream.read_chunk(CHUNK_BYTES, true).await? {
-                Some(chunk) => self.pending = chunk.bytes,
-                None if self.expected.is_none() && self.prefix_len == 0 => return Ok(None),
-                None => return Err(FrameError::Truncated.into()),
-            }
+            let chunk = self.stream.read_chunk(CHUNK_BYTES, true).await?;
+            self.pending = chunk.ok_or(FrameError::Truncated)?.bytes;
         }
     }
 
@@ -135,25 +134,18 @@ impl FrameReader {
     }
 
     /// Takes the pending bytes. A frame that arrived in one piece is returned as a slice of them.
-    fn assemble(&mut self) -> Result<Option<Bytes>, FrameError> {
-        self.take_prefix()?;
-        let Some(expected) = self.expected else { return Ok(None) };
-        if self.partial.is_empty() && self.pending.len() >= expected {
-            self.expected = None;
-            return Ok(Some(self.pending.split_to(expected)));
-        }
+    fn assemble(&mut self, expected: usize) -> Option<Bytes> {
         if self.partial.is_empty() {
+            if self.pending.len() >= expected {
+                return Some(self.pending.split_to(expected));
+            }
             self.partial = self.buffers.take(expected);
         }
         let missing = expected - self.partial.len();
         let piece = self.pending.len().min(missing);
         self.partial.extend_from_slice(&self.pending[..piece]);
         self.pending.advance(piece);
-        if piece == missing {
-            self.expected = None;
-            return Ok(Some(std::mem::take(&mut self.partial).freeze()));
-        }
-        Ok(None)
+        (piece == missing).then(|| std::mem::take(&mut self.partial).freeze())
     }
 }
 

@@ -48,38 +48,23 @@ pub struct Profile {
 
 /// Why a profile can't be used.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum ProfileError {
     /// A file could not be read or written.
-    #[error("{path}: {source}", path = path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What went wrong.
-        source: io::Error,
-    },
+    #[error("{path}: {source}")]
+    File { path: PathBuf, source: io::Error },
     /// The directory has no profile.
-    #[error("{path} does not exist: give the directory of a cluster profile, as written by \
-             `cortado local up --dir DIR`", path = path.display())]
-    Missing {
-        /// The missing file.
-        path: PathBuf,
-    },
+    #[error(
+        "{path} does not exist: give the directory of a cluster profile, as written by \
+         `cortado local up --dir DIR`"
+    )]
+    Missing { path: PathBuf },
     /// The profile is malformed.
-    #[error("{path}: {reason}", path = path.display())]
-    Malformed {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong: the line, and what was expected.
-        reason: String,
-    },
+    #[error("{path}: {reason}")]
+    Malformed { path: PathBuf, reason: String },
     /// A certificate or key of the profile can't be used.
-    #[error("profile {dir}: {source}", dir = dir.display())]
-    Tls {
-        /// The profile's directory.
-        dir: PathBuf,
-        /// What is wrong.
-        source: TlsError,
-    },
+    #[error("profile {dir}: {source}")]
+    Tls { dir: PathBuf, source: TlsError },
 }
 
 /// Whether a text has the form `host:port`.
@@ -179,7 +164,7 @@ mod tests {
         alice.save(&dir.path().join("client.pem"), &dir.path().join("client.key")).unwrap();
         let loaded = Profile::load(dir.path()).unwrap();
         assert_eq!(loaded, profile);
-        assert_eq!(loaded.tls().unwrap().cluster(), "dev");
+        assert_eq!(loaded.tls().unwrap().caller().role, Role::Admin);
         clients.save(&dir.path().join("ca.pem"), &dir.path().join("ca.key")).unwrap();
         let error = loaded.tls().unwrap_err().to_string();
         assert!(error.contains("expected the peer authority"), "{error}");

@@ -1,10 +1,10 @@
 //! Why connections are refused, in sentences for the operator or user who has to act. Endpoints
 //! produce these errors and count them.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Which side refused.
@@ -17,7 +17,7 @@ pub enum Side {
 }
 
 /// The reason of a refusal. TLS alert numbers (RFC 8446 §6) carry it to the other side.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Refusal {
     /// The certificate was issued by an authority that the port does not trust.
     UnknownAuthority,
@@ -47,22 +47,6 @@ pub enum Refusal {
     Closed,
 }
 
-const KINDS: [Refusal; 13] = [
-    Refusal::UnknownAuthority,
-    Refusal::NoCertificate,
-    Refusal::WrongRole,
-    Refusal::OtherCluster,
-    Refusal::OtherNode,
-    Refusal::Expired,
-    Refusal::Revoked,
-    Refusal::BadCertificate,
-    Refusal::OtherProtocol,
-    Refusal::Busy,
-    Refusal::Timeout,
-    Refusal::Misbehaved,
-    Refusal::Closed,
-];
-
 impl Refusal {
     /// Whether the cause may pass by itself, without a change of a certificate, a clock or an
     /// address.
@@ -80,23 +64,14 @@ impl Refusal {
 
 /// Why there is no connection, or why it ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum ConnectError {
     /// One side refused the other.
     #[error("{}", sentence(*refusal, *side))]
-    Refused {
-        /// The reason.
-        refusal: Refusal,
-        /// The side that refused.
-        side: Side,
-    },
+    Refused { refusal: Refusal, side: Side },
     /// The address can't be dialled.
     #[error("{address} can't be dialled: {reason}")]
-    Address {
-        /// The address.
-        address: SocketAddr,
-        /// Why.
-        reason: String,
-    },
+    Address { address: SocketAddr, reason: String },
     /// Any other error of QUIC.
     #[error("connection failed: {0}")]
     Other(String),
@@ -231,8 +206,8 @@ impl fmt::Display for Refusal {
 #[derive(Debug)]
 pub struct RefusalLog {
     port: &'static str,
-    counts: [AtomicU64; KINDS.len()],
-    logged: Mutex<[Option<Instant>; KINDS.len()]>,
+    /// The count of each kind, and when it was logged last.
+    kinds: Mutex<BTreeMap<Refusal, (u64, Option<Instant>)>>,
 }
 
 impl RefusalLog {
@@ -241,29 +216,28 @@ impl RefusalLog {
     /// A log for the port of this name.
     #[must_use]
     pub fn new(port: &'static str) -> Self {
-        Self { port, counts: Default::default(), logged: Mutex::default() }
+        Self { port, kinds: Mutex::default() }
     }
 
     /// Counts one refusal, and logs it if none of its kind was logged in the last minute.
     pub fn note(&self, refusal: Refusal, remote: SocketAddr, what: &dyn fmt::Display) {
-        let kind = refusal as usize;
-        let count = self.counts[kind].fetch_add(1, Ordering::Relaxed) + 1;
         let now = Instant::now();
-        {
-            let mut logged = self.logged.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-            if logged[kind].is_some_and(|last| now.duration_since(last) < Self::PAUSE) {
+        let count = {
+            let mut kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner);
+            let (count, logged) = kinds.entry(refusal).or_default();
+            *count += 1;
+            if logged.is_some_and(|last| now.duration_since(last) < Self::PAUSE) {
                 return;
             }
-            logged[kind] = Some(now);
-        }
+            *logged = Some(now);
+            *count
+        };
         tracing::warn!(port = self.port, %remote, kind = %refusal, count, "connection refused: {what}");
     }
 
     /// The number of refusals by kind, without kinds that never occurred.
     pub fn counts(&self) -> impl Iterator<Item = (Refusal, u64)> + '_ {
-        KINDS
-            .iter()
-            .map(|kind| (*kind, self.counts[*kind as usize].load(Ordering::Relaxed)))
-            .filter(|(_, count)| *count > 0)
+        let kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        kinds.into_iter().map(|(kind, (count, _))| (kind, count))
     }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cortado_protocol::{NodeId, content_hash};
 use quinn::Connection;
@@ -57,13 +57,7 @@ impl Register {
     /// last.
     #[must_use]
     pub fn seen(&self, node: NodeId) -> Vec<u64> {
-        self.held
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .seen
-            .get(&node)
-            .cloned()
-            .unwrap_or_default()
+        self.read().seen.get(&node).cloned().unwrap_or_default()
     }
 
     /// Bars these certificates: connections with them are refused from now on.
@@ -75,7 +69,7 @@ impl Register {
     /// Whether a certificate (its fingerprint) is barred.
     #[must_use]
     pub fn is_barred(&self, fingerprint: u64) -> bool {
-        self.held.read().unwrap_or_else(PoisonError::into_inner).barred.contains(&fingerprint)
+        self.read().barred.contains(&fingerprint)
     }
 
     /// Closes a connection if the certificate of its other side is barred; returns whether it is.
@@ -101,9 +95,7 @@ impl Register {
     /// Records a valid certificate that a node has shown.
     pub(crate) fn note(&self, node: NodeId, certificate: &CertificateDer<'_>) {
         let mark = fingerprint(certificate);
-        let known =
-            |held: &Certificates| held.seen.get(&node).is_some_and(|s| s.last() == Some(&mark));
-        if known(&self.held.read().unwrap_or_else(PoisonError::into_inner)) {
+        if self.read().seen.get(&node).is_some_and(|seen| seen.last() == Some(&mark)) {
             return;
         }
         let mut held = self.held.write().unwrap_or_else(PoisonError::into_inner);
@@ -113,6 +105,10 @@ impl Register {
         if seen.len() > SEEN {
             seen.remove(0);
         }
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Certificates> {
+        self.held.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -13,7 +13,7 @@ use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::{ClientHello, ResolvesServerCert, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
     CipherSuite, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
@@ -28,23 +28,14 @@ use crate::verifier::Verifier;
 
 /// Why certificates can't be used.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum TlsError {
     /// A file could not be read.
-    #[error("{path}: {source}", path = path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What went wrong.
-        source: io::Error,
-    },
+    #[error("{path}: {source}")]
+    File { path: PathBuf, source: io::Error },
     /// A file holds no certificate or key.
     #[error("{what} is not PEM of the expected kind: {reason}")]
-    Pem {
-        /// What was read.
-        what: String,
-        /// Why it was refused.
-        reason: String,
-    },
+    Pem { what: String, reason: String },
     /// Certificate and key do not belong together, or are of an unsupported kind.
     #[error("certificate and key can't be used together: {0}")]
     Key(rustls::Error),
@@ -53,12 +44,7 @@ pub enum TlsError {
     Identity(#[from] IdentityError),
     /// The certificate has another identity than the expected one.
     #[error("the certificate is for {found}, expected {expected}")]
-    Other {
-        /// Its identity.
-        found: Identity,
-        /// The expected identity.
-        expected: String,
-    },
+    Other { found: Identity, expected: String },
     /// The authority's certificate can't be used.
     #[error("authority can't be used: {0}")]
     Roots(String),
@@ -77,58 +63,26 @@ pub struct NodeTls {
 #[derive(Debug)]
 struct Files {
     own: Own,
-    peers: Roots,
-    clients: Roots,
-    /// Verifiers for the ports for nodes and for the port for clients.
-    verifiers: [Arc<Verifier>; 2],
+    peers: Verifier,
+    clients: Verifier,
 }
 
 impl Files {
-    fn new(
-        cluster: &str,
-        register: &Register,
-        own: Own,
-        peers: Roots,
-        clients: Roots,
-    ) -> Result<Self, TlsError> {
-        let verifier = |party, roots| {
-            Verifier::new(party, cluster, None, roots, &own.provider, register)
-                .map_err(|error| TlsError::Roots(error.to_string()))
-        };
-        let verifiers =
-            [verifier(Party::Peer, &peers.store)?, verifier(Party::Client, &clients.store)?];
-        Ok(Self { own, peers, clients, verifiers })
+    fn verifier(&self, party: Party) -> &Verifier {
+        if party == Party::Peer { &self.peers } else { &self.clients }
     }
-}
-
-/// The authorities of one file.
-#[derive(Clone, Debug)]
-struct Roots {
-    store: Arc<RootCertStore>,
-    valid_until: Option<u64>,
 }
 
 /// Gives a listening port the newest files.
 #[derive(Debug)]
 struct Newest {
-    files: Arc<RwLock<Arc<Files>>>,
+    tls: NodeTls,
     party: Party,
-}
-
-impl Newest {
-    fn files(&self) -> Arc<Files> {
-        Arc::clone(&self.files.read().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    fn verifier(&self) -> Arc<Verifier> {
-        let [peers, clients] = &self.files().verifiers;
-        Arc::clone(if self.party == Party::Peer { peers } else { clients })
-    }
 }
 
 impl ResolvesServerCert for Newest {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        ResolvesServerCert::resolve(&*self.files().own.certificate, hello)
+        ResolvesServerCert::resolve(&*self.tls.newest().own.certificate, hello)
     }
 }
 
@@ -144,7 +98,7 @@ impl ClientCertVerifier for Newest {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        self.verifier().verify_client_cert(end_entity, intermediates, now)
+        self.tls.newest().verifier(self.party).verify_client_cert(end_entity, intermediates, now)
     }
 
     fn verify_tls12_signature(
@@ -153,7 +107,7 @@ impl ClientCertVerifier for Newest {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.verifier().verify_tls12_signature(message, cert, dss)
+        self.tls.newest().verifier(self.party).verify_tls12_signature(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -162,22 +116,20 @@ impl ClientCertVerifier for Newest {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.verifier().verify_tls13_signature(message, cert, dss)
+        self.tls.newest().verifier(self.party).verify_tls13_signature(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.verifier().supported_verify_schemes()
+        self.tls.newest().verifier(self.party).supported_verify_schemes()
     }
 }
 
 /// The TLS settings with which a client dials nodes.
 #[derive(Clone, Debug)]
 pub struct ClientTls {
-    cluster: String,
     caller: Caller,
     own: Own,
-    peers: Arc<RootCertStore>,
-    register: Register,
+    peers: Verifier,
 }
 
 /// The own certificate and key, and what is derived from the key.
@@ -211,10 +163,9 @@ impl NodeTls {
             }
         };
         let register = Register::default();
-        let peers = roots(peer_authority, Party::Peer)?;
-        let clients = roots(client_authority, Party::Client)?;
-        let files = Files::new(cluster, &register, own, peers, clients)?;
-        let files = Arc::new(RwLock::new(Arc::new(files)));
+        let peers = verifier(Party::Peer, peer_authority, cluster, &own.provider, &register)?;
+        let clients = verifier(Party::Client, client_authority, cluster, &own.provider, &register)?;
+        let files = Arc::new(RwLock::new(Arc::new(Files { own, peers, clients })));
         Ok(Self { cluster: cluster.to_owned(), node, files, register })
     }
 
@@ -229,8 +180,11 @@ impl NodeTls {
             return Err(TlsError::Other { found, expected: format!("node '{}'", self.node) });
         }
         let newer = newer.newest();
-        let (own, peers, clients) = (newer.own.clone(), newer.peers.clone(), newer.clients.clone());
-        let files = Files::new(&self.cluster, &self.register, own, peers, clients)?;
+        let [peers, clients] = [&newer.peers, &newer.clients].map(|theirs| {
+            let (cluster, register) = (self.cluster.clone(), self.register.clone());
+            Verifier { cluster, register, ..theirs.clone() }
+        });
+        let files = Files { own: newer.own.clone(), peers, clients };
         *self.files.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(files);
         Ok(())
     }
@@ -250,13 +204,9 @@ impl NodeTls {
         peer_authority: &Path,
         client_authority: &Path,
     ) -> Result<Self, TlsError> {
-        Self::from_pem(
-            cluster,
-            &read(certificate)?,
-            &read(key)?,
-            &read(peer_authority)?,
-            &read(client_authority)?,
-        )
+        let (certificate, key) = (read(certificate)?, read(key)?);
+        let (peers, clients) = (read(peer_authority)?, read(client_authority)?);
+        Self::from_pem(cluster, &certificate, &key, &peers, &clients)
     }
 
     /// The node in its certificate.
@@ -280,8 +230,7 @@ impl NodeTls {
     /// The [`first_expiry`] of the authorities that it trusts for `party`.
     #[must_use]
     pub fn authority_valid_until(&self, party: Party) -> Option<u64> {
-        let files = self.newest();
-        if party == Party::Peer { files.peers.valid_until } else { files.clients.valid_until }
+        self.newest().verifier(party).valid_until
     }
 
     /// The register of node certificates, shared by all ports.
@@ -302,7 +251,7 @@ impl NodeTls {
             Kind::Peer | Kind::Gossip => Party::Peer,
         };
         let provider = &self.newest().own.provider;
-        let newest = Arc::new(Newest { files: Arc::clone(&self.files), party });
+        let newest = Arc::new(Newest { tls: self.clone(), party });
         let mut config = rustls::ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(TlsError::Key)?
@@ -322,7 +271,7 @@ impl NodeTls {
         expect: Option<NodeId>,
     ) -> Result<QuicClientConfig, TlsError> {
         let files = self.newest();
-        files.own.dial(&self.cluster, &files.peers.store, kind, expect, &self.register)
+        files.own.dial(&files.peers, kind, expect)
     }
 }
 
@@ -346,8 +295,9 @@ impl ClientTls {
                 return Err(TlsError::Other { found, expected });
             }
         };
-        let peers = roots(peer_authority, Party::Peer)?.store;
-        Ok(Self { cluster: cluster.to_owned(), caller, own, peers, register: Register::default() })
+        let register = Register::default();
+        let peers = verifier(Party::Peer, peer_authority, cluster, &own.provider, &register)?;
+        Ok(Self { caller, own, peers })
     }
 
     /// Like [`ClientTls::from_pem`], but reads files.
@@ -369,16 +319,10 @@ impl ClientTls {
         &self.caller
     }
 
-    /// The cluster.
-    #[must_use]
-    pub fn cluster(&self) -> &str {
-        &self.cluster
-    }
-
     /// The register with the certificates of nodes that this client refuses.
     #[must_use]
     pub fn register(&self) -> &Register {
-        &self.register
+        &self.peers.register
     }
 
     pub(crate) fn reset_secret(&self) -> &[u8; 32] {
@@ -386,7 +330,7 @@ impl ClientTls {
     }
 
     pub(crate) fn dial(&self, expect: Option<NodeId>) -> Result<QuicClientConfig, TlsError> {
-        self.own.dial(&self.cluster, &self.peers, Kind::Client, expect, &self.register)
+        self.own.dial(&self.peers, Kind::Client, expect)
     }
 }
 
@@ -418,19 +362,15 @@ impl Own {
 
     fn dial(
         &self,
-        cluster: &str,
-        peers: &Arc<RootCertStore>,
+        peers: &Verifier,
         kind: Kind,
         expect: Option<NodeId>,
-        register: &Register,
     ) -> Result<QuicClientConfig, TlsError> {
-        let verifier = Verifier::new(Party::Peer, cluster, expect, peers, &self.provider, register)
-            .map_err(|error| TlsError::Roots(error.to_string()))?;
         let mut config = rustls::ClientConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(TlsError::Key)?
             .dangerous()
-            .with_custom_certificate_verifier(verifier)
+            .with_custom_certificate_verifier(Arc::new(Verifier { expect, ..peers.clone() }))
             .with_client_cert_resolver(self.certificate.clone());
         config.alpn_protocols = vec![kind.alpn().to_vec()];
         config.enable_early_data = false;
@@ -469,8 +409,14 @@ pub fn first_expiry(pem: &[u8]) -> Option<u64> {
     certificates(pem, "the text").ok()?.iter().filter_map(valid_until).min()
 }
 
-/// Reads an authority's certificates. A file may hold several while one authority replaces another.
-fn roots(pem: &[u8], party: Party) -> Result<Roots, TlsError> {
+/// A verifier that trusts an authority's certificates. A file may hold several while one authority replaces another.
+pub(crate) fn verifier(
+    party: Party,
+    pem: &[u8],
+    cluster: &str,
+    provider: &Arc<CryptoProvider>,
+    register: &Register,
+) -> Result<Verifier, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(pem, &format!("the {party} authority"))? {
         match Identity::of(&certificate) {
@@ -482,5 +428,9 @@ fn roots(pem: &[u8], party: Party) -> Result<Roots, TlsError> {
             _ => roots.add(certificate).map_err(|error| TlsError::Roots(error.to_string()))?,
         }
     }
-    Ok(Roots { store: Arc::new(roots), valid_until: first_expiry(pem) })
+    let (roots, provider, register) = (Arc::new(roots), provider.clone(), register.clone());
+    let clients = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+    let clients = clients.build().map_err(|error| TlsError::Roots(error.to_string()))?;
+    let (cluster, valid_until) = (cluster.to_owned(), first_expiry(pem));
+    Ok(Verifier { party, cluster, expect: None, roots, valid_until, clients, provider, register })
 }

@@ -9,8 +9,8 @@ use cortado_protocol::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
@@ -18,38 +18,21 @@ use crate::identity::{Identity, IdentityError, Party};
 use crate::register::{Register, fingerprint};
 
 /// Checks that the other side is a node or a client of this cluster.
+#[derive(Clone)]
 pub(crate) struct Verifier {
-    party: Party,
-    cluster: String,
-    expect: Option<NodeId>,
-    roots: Arc<RootCertStore>,
-    clients: Arc<dyn ClientCertVerifier>,
-    provider: Arc<CryptoProvider>,
-    register: Register,
+    pub(crate) party: Party,
+    pub(crate) cluster: String,
+    /// The only node that is accepted, if it matters which one answers.
+    pub(crate) expect: Option<NodeId>,
+    pub(crate) roots: Arc<RootCertStore>,
+    /// When the first of these expires, in seconds since the Unix epoch.
+    pub(crate) valid_until: Option<u64>,
+    pub(crate) clients: Arc<dyn ClientCertVerifier>,
+    pub(crate) provider: Arc<CryptoProvider>,
+    pub(crate) register: Register,
 }
 
 impl Verifier {
-    pub(crate) fn new(
-        party: Party,
-        cluster: &str,
-        expect: Option<NodeId>,
-        roots: &Arc<RootCertStore>,
-        provider: &Arc<CryptoProvider>,
-        register: &Register,
-    ) -> Result<Arc<Self>, rustls::server::VerifierBuilderError> {
-        let clients =
-            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
-        Ok(Arc::new(Self {
-            party,
-            cluster: cluster.to_owned(),
-            expect,
-            roots: roots.clone(),
-            clients,
-            provider: provider.clone(),
-            register: register.clone(),
-        }))
-    }
-
     /// Checks the identity before the chain, so that a certificate of the wrong kind is reported as
     /// such and not as one of an unknown authority. The identity alone grants nothing.
     fn check_identity(&self, certificate: &CertificateDer<'_>) -> Result<Identity, Error> {

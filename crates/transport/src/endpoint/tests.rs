@@ -192,24 +192,13 @@ async fn attack(
     use rustls_pki_types::pem::PemObject;
     use rustls_pki_types::{CertificateDer, PrivateKeyDer};
     let provider = Arc::new(crate::crypto_provider());
-    let mut roots = rustls::RootCertStore::empty();
-    roots
-        .add(CertificateDer::from_pem_slice(trusted.certificate_pem().as_bytes()).unwrap())
-        .unwrap();
-    let verifier = crate::verifier::Verifier::new(
-        Party::Peer,
-        trusted.cluster(),
-        None,
-        &Arc::new(roots),
-        &provider,
-        &Register::default(),
-    )
-    .unwrap();
+    let (pem, register) = (trusted.certificate_pem().as_bytes(), Register::default());
+    let verifier = crate::tls::verifier(Party::Peer, pem, trusted.cluster(), &provider, &register);
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
         .dangerous()
-        .with_custom_certificate_verifier(verifier);
+        .with_custom_certificate_verifier(Arc::new(verifier.unwrap()));
     let mut config = match shown {
         None => config.with_no_client_auth(),
         Some(issued) => config
