@@ -99,9 +99,7 @@ impl Log {
     /// # Errors
     /// If the disk fails; the log is poisoned.
     pub fn collect(&mut self) -> Result<Option<Collected>, SyncError> {
-        if self.poisoned {
-            return Err(SyncError::Poisoned);
-        }
+        self.check_poison()?;
         if !std::mem::take(&mut self.garbage) {
             return Ok(None);
         }
@@ -117,9 +115,7 @@ impl Log {
     /// # Errors
     /// If the disk fails; the log is poisoned.
     pub fn collect_idle(&mut self) -> Result<Option<Collected>, SyncError> {
-        if self.poisoned {
-            return Err(SyncError::Poisoned);
-        }
+        self.check_poison()?;
         // Copies may use the reserve. For so little gain they must not.
         let needed = self.config.reserve_bytes + u64::from(self.config.segment_bytes);
         if !self.storage.free_bytes().is_ok_and(|free| free >= needed) {
@@ -170,21 +166,17 @@ impl Log {
     /// The records of a sealed segment, with their heads and groups.
     fn records(&self, segment: u32) -> io::Result<Vec<(RecordRef, Bytes, u128)>> {
         if let Some(footer) = self.reader().footer(segment)? {
-            return Ok(footer
-                .records()
-                .map(|listed| (listed.record, footer.share(&listed), listed.meta.group))
-                .collect());
+            let records =
+                footer.records().map(|one| (one.record, footer.share(&one), one.meta.group));
+            return Ok(records.collect());
         }
         let len = len_of(&*self.storage, &segment_name(segment))?.ok_or(io::ErrorKind::NotFound)?;
         let mut scanner = Scanner::new(&*self.storage, self.log_id, segment, len);
         let (mut all, mut from) = (Vec::new(), 0);
         while let Some(found) = scanner.search(from, |_| true)? {
             from = found.end();
-            all.push((
-                found.record(segment),
-                Bytes::copy_from_slice(scanner.head(&found)),
-                found.header.meta.group,
-            ));
+            let head = Bytes::copy_from_slice(scanner.head(&found));
+            all.push((found.record(segment), head, found.header.meta.group));
         }
         Ok(all)
     }
@@ -208,9 +200,7 @@ impl Log {
     /// # Errors
     /// If the disk fails; the log is poisoned.
     pub fn release(&mut self, segment: u32) -> Result<(), SyncError> {
-        if self.poisoned {
-            return Err(SyncError::Poisoned);
-        }
+        self.check_poison()?;
         if !self.segments.is_copied(segment) {
             return Ok(());
         }

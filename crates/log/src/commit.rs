@@ -5,7 +5,6 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -16,8 +15,7 @@ use crate::collect::Collected;
 use crate::error::{AppendError, SyncError};
 use crate::format::RecordRef;
 use crate::log::Log;
-use crate::queue::Purge;
-use crate::queue::{Append, CommitQueue, Queued, Request, queue};
+use crate::queue::{Append, CommitQueue, Purge, Queued, Request, queue};
 use crate::schedule::Schedule;
 
 /// Appended bytes after which a group is synced although more is waiting: bounds the delay of the
@@ -178,9 +176,8 @@ fn run<T>(
     let mut group = Vec::new();
     let (mut schedule, mut purge, mut purged) = (Schedule::default(), None, None);
     schedule.note(&log, Instant::now(), false);
-    while let Some(first) = next_request(&queued, schedule.next()) {
+    while let Some(mut next) = queued.recv(schedule.next()) {
         busy.set(Some(Instant::now()));
-        let mut next = first;
         let mut bytes = 0;
         let (mut forgotten, mut released) = (Vec::new(), Vec::new());
         while let Some(request) = next.take() {
@@ -195,7 +192,7 @@ fn run<T>(
             }
             // A record after a forget may belong to the same group: keep their order.
             if bytes < GROUP_BYTES && forgotten.is_empty() {
-                next = queued.try_recv().ok();
+                next = queued.try_recv();
             }
         }
         // A poisoned append shows here too: syncing a poisoned log fails.
@@ -240,17 +237,6 @@ fn failed_append<T>(group: Vec<Committed<T>>) -> Option<SyncError> {
         Committed::Refused { error: AppendError::Io(cause), .. } => Some(SyncError::Append(cause)),
         _ => None,
     })
-}
-
-/// The next request; `Some(None)` when it is time to reclaim space, and `None` when all senders are
-/// gone.
-fn next_request<T>(queued: &Queued<T>, collect_at: Option<Instant>) -> Option<Option<Request<T>>> {
-    let Some(at) = collect_at else { return queued.recv().map(Some) };
-    match queued.recv_timeout(at.saturating_duration_since(Instant::now())) {
-        Ok(request) => Some(Some(request)),
-        Err(RecvTimeoutError::Timeout) => Some(None),
-        Err(RecvTimeoutError::Disconnected) => None,
-    }
 }
 
 fn append_one<T>(log: &mut Log, append: Append<T>) -> Committed<T> {

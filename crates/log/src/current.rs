@@ -6,9 +6,9 @@ use crate::footer::Builder;
 use crate::format::{
     DATA_START, RECORD_HEADER_BYTES, RecordMeta, RecordRef, SegmentHeader, segment_name,
 };
-use crate::storage::Storage;
+use crate::storage::{Storage, discard};
 
-/// Name of a segment that has none yet.
+/// Name of a segment that has none yet. Such a file has never held a record.
 pub(crate) const SPARE_FILE: &str = "segment-next";
 
 /// The segment being written.
@@ -24,7 +24,7 @@ pub(crate) struct Current {
     first_sequence: u64,
     footer: Builder,
     /// Whether the file exists: a log that is opened on a full disk has nowhere to write yet.
-    exists: bool,
+    pub(crate) exists: bool,
 }
 
 impl Current {
@@ -33,11 +33,6 @@ impl Current {
         let name = segment_name(segment);
         let (end, capacity, footer) = (DATA_START, DATA_START, Builder::default());
         Self { segment, name, end, capacity, first_sequence: 0, footer, exists: false }
-    }
-
-    /// Whether the file exists.
-    pub(crate) fn exists(&self) -> bool {
-        self.exists
     }
 
     /// Whether a record of so many bytes with so long a head still fits, and the footer behind it.
@@ -102,24 +97,14 @@ impl Current {
             storage.write_at(SPARE_FILE, 0, &header.encode())?;
             storage.sync(SPARE_FILE)
         };
-        discard_spare(storage)?;
+        discard(storage, SPARE_FILE)?;
         storage.create(SPARE_FILE)?;
         if let Err(error) = fill() {
             // Best effort: it is deleted before the next one is made, too.
             let _ = storage.delete(SPARE_FILE);
             return Err(error);
         }
-        let name = segment_name(segment);
-        let (end, footer) = (DATA_START, Builder::default());
-        Ok(Prepared(Self { segment, name, end, capacity, first_sequence, footer, exists: true }))
-    }
-}
-
-/// Deletes a file left from an earlier try; it never held a record.
-pub(crate) fn discard_spare(storage: &dyn Storage) -> io::Result<()> {
-    match storage.delete(SPARE_FILE) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
+        Ok(Prepared(Self { capacity, first_sequence, exists: true, ..Self::missing(segment) }))
     }
 }
 

@@ -6,25 +6,14 @@ use crate::format::PAYLOAD_BYTES;
 
 /// Why a log could not be opened. Nothing was deleted.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum OpenError {
     /// The disk failed.
     #[error("log: {what}: {source}")]
-    Io {
-        /// The action that failed.
-        what: &'static str,
-        /// The error of the disk.
-        source: io::Error,
-    },
+    Io { what: &'static str, source: io::Error },
     /// The log was written by another version of this program.
     #[error("log segment {segment} has format version {found}; this program writes {supported}")]
-    Version {
-        /// The segment's number.
-        segment: u32,
-        /// Its version.
-        found: u32,
-        /// The version that this program writes.
-        supported: u32,
-    },
+    Version { segment: u32, found: u32, supported: u32 },
 }
 
 /// Why a record was not appended. Except after `Poisoned` and `Io` the log stays usable.
@@ -66,18 +55,14 @@ pub enum SyncError {
 
 /// Why a record could not be read.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum ReadError {
     /// Its segment was deleted.
     #[error("segment {0} is gone")]
     Deleted(u32),
     /// The bytes there are not this record: damaged on disk, or no reference of this log.
     #[error("no valid record at offset {offset} of segment {segment}")]
-    Damaged {
-        /// The segment's number.
-        segment: u32,
-        /// Where the record should be.
-        offset: u32,
-    },
+    Damaged { segment: u32, offset: u32 },
     /// The disk failed.
     #[error("log read failed: {0}")]
     Io(#[from] io::Error),

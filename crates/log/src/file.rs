@@ -5,7 +5,7 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::FallocateFlags;
 
@@ -17,18 +17,14 @@ const OPEN_FILES: usize = 128;
 
 /// Why a directory could not be taken.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum LockError {
     /// Another process uses it.
     #[error("{0} is in use by another process")]
     InUse(PathBuf),
     /// The directory can't be made or opened.
     #[error("{path}: {source}")]
-    Io {
-        /// The directory.
-        path: PathBuf,
-        /// The error of the system.
-        source: io::Error,
-    },
+    Io { path: PathBuf, source: io::Error },
 }
 
 /// The files of one directory, which only this process uses while the value exists.
@@ -71,8 +67,7 @@ impl FileStorage {
     }
 
     fn file(&self, name: &str, will_write: bool) -> io::Result<Arc<File>> {
-        // The map is consistent even after a panic: every change is one call.
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open_files();
         if let Some(entry) = open.get_mut(name) {
             entry.dirty |= will_write;
             return Ok(Arc::clone(&entry.file));
@@ -86,8 +81,9 @@ impl FileStorage {
         Ok(file)
     }
 
-    fn close(&self, name: &str) {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
+    fn open_files(&self) -> MutexGuard<'_, HashMap<String, OpenFile>> {
+        // The map is consistent even after a panic: every change is one call.
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -150,8 +146,7 @@ impl Storage for FileStorage {
 
     fn sync(&self, name: &str) -> io::Result<()> {
         self.file(name, true)?.sync_data()?;
-        if let Some(entry) = self.open.lock().unwrap_or_else(PoisonError::into_inner).get_mut(name)
-        {
+        if let Some(entry) = self.open_files().get_mut(name) {
             entry.dirty = false;
         }
         Ok(())
@@ -163,13 +158,13 @@ impl Storage for FileStorage {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         fs::rename(self.path.join(from), self.path.join(to))?;
-        self.close(from);
-        self.close(to);
+        self.open_files().remove(from);
+        self.open_files().remove(to);
         Ok(())
     }
 
     fn delete(&self, name: &str) -> io::Result<()> {
-        self.close(name);
+        self.open_files().remove(name);
         fs::remove_file(self.path.join(name))
     }
 

@@ -15,7 +15,6 @@
 //! is a later segment: then the records before the footer are synced, too.
 
 use std::io;
-use std::ops::Range;
 
 use bytes::Bytes;
 
@@ -126,36 +125,26 @@ impl Footer {
 
     /// Whether the entries are what a writer writes: records one behind the other, up to the footer.
     fn is_sound(&self) -> bool {
-        let (mut at, mut offset, mut entries) = (0, u64::from(DATA_START), 0);
-        while let Some((entry, next)) = self.entry(at) {
-            let Some(end) = end_of(entry.record, offset) else { return false };
-            (at, offset, entries) = (next, end, entries + 1);
+        let (mut bytes, mut offset, mut entries) = (0, u64::from(DATA_START), 0);
+        for Listed { record, head, .. } in self.records() {
+            let Some(end) = end_of(record, offset) else { return false };
+            (bytes, offset, entries) = (bytes + ENTRY_BYTES + head.len(), end, entries + 1);
         }
         let last = self.origin.first_sequence.saturating_add(self.entries.into());
-        let whole = at == self.bytes.len() && entries == self.entries;
+        let whole = bytes == self.bytes.len() && entries == self.entries;
         whole && offset == u64::from(self.start) && last <= HIGHEST_SEQUENCE
-    }
-
-    fn entry(&self, at: usize) -> Option<(RawEntry, usize)> {
-        let bytes = self.bytes.get(at..at + ENTRY_BYTES)?;
-        let (record, head) = record_and_head(self.origin.segment, bytes);
-        let end = (at + ENTRY_BYTES).checked_add(head as usize)?;
-        if end > self.bytes.len() || head > record.len {
-            return None;
-        }
-        let (kind, wall_ms, group) = (bytes[12], u64_at(bytes, 16), u128_at(bytes, 24));
-        Some((RawEntry { record, kind, wall_ms, group, head: at + ENTRY_BYTES..end }, end))
     }
 
     /// All records, in order.
     pub(crate) fn records(&self) -> impl Iterator<Item = Listed<'_>> {
-        let (mut at, mut sequence) = (0, self.origin.first_sequence);
+        let (mut rest, mut sequences) = (&self.bytes[..], self.origin.first_sequence..);
         std::iter::from_fn(move || {
-            let (entry, next) = self.entry(at)?;
-            let RawEntry { record, kind, wall_ms, group, head } = entry;
-            let meta = RecordMeta { kind, group, wall_ms, sequence };
-            (at, sequence) = (next, sequence + 1);
-            Some(Listed { record, meta, head: &self.bytes[head] })
+            let entry = rest.split_off(..ENTRY_BYTES)?;
+            let (record, head_len) = record_and_head(self.origin.segment, entry);
+            let head = rest.split_off(..head_len as usize).filter(|_| head_len <= record.len)?;
+            let (kind, wall_ms, group) = (entry[12], u64_at(entry, 16), u128_at(entry, 24));
+            let meta = RecordMeta { kind, group, wall_ms, sequence: sequences.next()? };
+            Some(Listed { record, meta, head })
         })
     }
 
@@ -218,12 +207,4 @@ fn trailer(
     let Some(at) = len.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };
     let whole = read_full(storage, name, at, &mut trailer)? == TRAILER_BYTES;
     Ok((whole && trailer[..8] == MAGIC).then_some((trailer, at)))
-}
-
-struct RawEntry {
-    record: RecordRef,
-    kind: u8,
-    wall_ms: u64,
-    group: u128,
-    head: Range<usize>,
 }

@@ -97,16 +97,13 @@ impl Log {
             other => other.map_err(io("create a segment"))?,
         };
         let mut segments = recovered.segments;
-        if current.exists() {
+        if current.exists {
             segments.add(segment);
             recovered.empty.iter().for_each(|empty| segments.remove(*empty));
             let lost = recovery.report.vanished as usize + recovery.report.quarantined.len();
-            mark::write_segments(
-                &*storage,
-                log_id,
-                segments.numbers().count().saturating_add(lost),
-            )
-            .map_err(io("note the number of segments"))?;
+            let count = segments.numbers().count().saturating_add(lost);
+            mark::write_segments(&*storage, log_id, count)
+                .map_err(io("note the number of segments"))?;
             for empty in recovered.empty {
                 storage.delete(&segment_name(empty)).map_err(io("delete an empty segment"))?;
             }
@@ -265,17 +262,17 @@ impl Log {
     /// # Errors
     /// Any error poisons the log for ever: the caller must end the process, without a second try.
     pub fn sync(&mut self) -> Result<(), SyncError> {
-        if self.poisoned {
-            return Err(SyncError::Poisoned);
-        }
+        self.check_poison()?;
         if self.synced_sequence + 1 == self.next_sequence {
             return Ok(());
         }
-        if let Err(error) = self.storage.sync(&self.current.name) {
-            return Err(self.poison(error));
-        }
+        self.storage.sync(&self.current.name).map_err(|error| self.poison(error))?;
         self.all_synced();
         Ok(())
+    }
+
+    pub(crate) fn check_poison(&self) -> Result<(), SyncError> {
+        if self.poisoned { Err(SyncError::Poisoned) } else { Ok(()) }
     }
 
     /// The disk failed: nothing is acknowledged any more.
@@ -307,9 +304,7 @@ impl Log {
     /// # Errors
     /// If the log is poisoned.
     pub fn forget(&mut self, group: u128) -> Result<(), SyncError> {
-        if self.poisoned {
-            return Err(SyncError::Poisoned);
-        }
+        self.check_poison()?;
         self.segments.forget(group);
         self.garbage = true;
         Ok(())

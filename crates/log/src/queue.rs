@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError};
-use std::time::Duration;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError};
+use std::time::Instant;
 
 use bytes::Bytes;
 
@@ -31,7 +31,7 @@ pub struct Append<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the log's queue is {}", if *full { "full" } else { "closed" })]
 pub struct QueueClosed {
-    /// Whether it was only full (never from the blocking methods).
+    /// Whether it was only full.
     pub full: bool,
 }
 
@@ -86,28 +86,12 @@ impl<T> CommitQueue<T> {
         (self.length.load(Ordering::Relaxed), self.limit)
     }
 
-    fn send(&self, request: Request<T>) -> Result<(), QueueClosed> {
-        self.length.fetch_add(1, Ordering::Relaxed);
-        self.sender.send(request).map_err(|_| self.not_sent(false))
-    }
-
     fn try_send(&self, request: Request<T>) -> Result<(), QueueClosed> {
         self.length.fetch_add(1, Ordering::Relaxed);
-        let sent = self.sender.try_send(request);
-        sent.map_err(|error| self.not_sent(matches!(error, TrySendError::Full(_))))
-    }
-
-    fn not_sent(&self, full: bool) -> QueueClosed {
-        self.length.fetch_sub(1, Ordering::Relaxed);
-        QueueClosed { full }
-    }
-
-    /// Queues a record; waits while the queue is full.
-    ///
-    /// # Errors
-    /// If the committer has stopped.
-    pub fn append(&self, append: Append<T>) -> Result<(), QueueClosed> {
-        self.send(Request::Append(append))
+        self.sender.try_send(request).map_err(|error| {
+            self.length.fetch_sub(1, Ordering::Relaxed);
+            QueueClosed { full: matches!(error, TrySendError::Full(_)) }
+        })
     }
 
     /// Queues a record if there is room.
@@ -133,14 +117,6 @@ impl<T> CommitQueue<T> {
     pub fn try_release(&self, segment: u32) -> Result<(), QueueClosed> {
         self.try_send(Request::Release(segment))
     }
-
-    /// Queues [`crate::Log::forget`]; it happens after everything queued before is durable.
-    ///
-    /// # Errors
-    /// If the committer has stopped.
-    pub fn forget(&self, group: u128) -> Result<(), QueueClosed> {
-        self.send(Request::Forget(group))
-    }
 }
 
 /// The committer's end of the queue.
@@ -150,16 +126,18 @@ pub(crate) struct Queued<T> {
 }
 
 impl<T> Queued<T> {
-    pub(crate) fn recv(&self) -> Option<Request<T>> {
-        self.receiver.recv().ok().inspect(|_| self.taken())
+    /// Waits for the next request; `Some(None)` at the deadline, and `None` when all senders are gone.
+    pub(crate) fn recv(&self, deadline: Option<Instant>) -> Option<Option<Request<T>>> {
+        let received = match deadline {
+            Some(at) => self.receiver.recv_timeout(at.saturating_duration_since(Instant::now())),
+            None => self.receiver.recv().map_err(RecvTimeoutError::from),
+        };
+        let is_open = !matches!(received, Err(RecvTimeoutError::Disconnected));
+        is_open.then(|| received.ok().inspect(|_| self.taken()))
     }
 
-    pub(crate) fn try_recv(&self) -> Result<Request<T>, TryRecvError> {
-        self.receiver.try_recv().inspect(|_| self.taken())
-    }
-
-    pub(crate) fn recv_timeout(&self, time: Duration) -> Result<Request<T>, RecvTimeoutError> {
-        self.receiver.recv_timeout(time).inspect(|_| self.taken())
+    pub(crate) fn try_recv(&self) -> Option<Request<T>> {
+        self.receiver.try_recv().ok().inspect(|_| self.taken())
     }
 
     fn taken(&self) {

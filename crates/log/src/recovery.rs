@@ -13,7 +13,7 @@ use std::collections::{HashSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 
-use crate::current::{discard_spare, is_full};
+use crate::current::{SPARE_FILE, is_full};
 use crate::error::{OpenError, StateError};
 use crate::footer::{Builder, Footer, Listed};
 use crate::format::{
@@ -25,7 +25,7 @@ use crate::report::{Damage, Recovery, Report};
 use crate::scan::{Found, Scanner};
 use crate::segments::Segments;
 use crate::state::StateFiles;
-use crate::storage::Storage;
+use crate::storage::{Storage, discard};
 use crate::survey::{SegmentFile, survey};
 
 const IDENTITY: &str = "log-id";
@@ -50,7 +50,7 @@ pub(crate) fn recover(
 ) -> Result<(Recovered, Recovery), OpenError> {
     let io = |what| move |source| OpenError::Io { what, source };
     let mut found = read_headers(&**storage)?;
-    discard_spare(&**storage).map_err(io("delete a spare segment"))?;
+    discard(&**storage, SPARE_FILE).map_err(io("delete a spare segment"))?;
     let files = storage.list().map_err(io("list the directory"))?;
     let log_id = identify(storage, new_id, &found)?;
     let mut report = Report { fresh: log_id == new_id && found.is_empty(), ..Report::default() };
@@ -134,12 +134,8 @@ fn identify(
         },
     };
     match state.read(IDENTITY) {
-        Ok(Some(bytes)) => {
-            if let Ok(bytes) = bytes.try_into() {
-                return Ok(u128::from_le_bytes(bytes));
-            }
-        }
-        Ok(None) | Err(StateError::Damaged(_)) => {}
+        Ok(Some(bytes)) if let Ok(id) = bytes[..].try_into() => return Ok(u128::from_le_bytes(id)),
+        Ok(_) | Err(StateError::Damaged(_)) => {}
         Err(error) => return Err(failed(error)),
     }
     let header = found.iter().rev().find_map(|segment| segment.header);
@@ -293,9 +289,7 @@ impl Replay<'_, '_> {
                 }
                 proven = proven.max(found.header.synced);
                 unproven.push_back((found.header.meta.sequence, found.offset));
-                while unproven.front().is_some_and(|(sequence, _)| *sequence <= proven) {
-                    unproven.pop_front();
-                }
+                while unproven.pop_front_if(|(sequence, _)| *sequence <= proven).is_some() {}
             })?;
             let next = self.search(scanner, offset)?;
             if let Some(found) = next {
@@ -328,12 +322,8 @@ impl Replay<'_, '_> {
         }
         self.storage.resize(&scanner.name, offset.into())?;
         self.storage.sync(&scanner.name)?;
-        match origin.zip(footer) {
-            Some((origin, footer)) => {
-                self.add_footer(scanner, footer.finish(origin, offset), offset)
-            }
-            None => Ok(()),
-        }
+        let Some((origin, footer)) = origin.zip(footer) else { return Ok(()) };
+        self.add_footer(scanner, footer.finish(origin, offset), offset)
     }
 
     /// Cuts off a footer that the segment already has. It proves nothing: a power cut while the

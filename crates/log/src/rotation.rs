@@ -22,7 +22,7 @@ impl Log {
     ) -> Result<(), AppendError> {
         let needed = Current::bytes_for(frame_bytes, head);
         let wanted = self.next_segment_bytes.max(needed);
-        let segment = match self.current.exists() {
+        let segment = match self.current.exists {
             true => self.current.segment.checked_add(1).ok_or(AppendError::Full)?,
             false => self.current.segment,
         };

@@ -9,8 +9,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::collect::Collected;
-use crate::collect::Purging;
+use crate::collect::{Collected, Purging};
 use crate::error::SyncError;
 use crate::log::Log;
 

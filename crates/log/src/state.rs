@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use crate::error::StateError;
-use crate::storage::{Storage, read_full};
+use crate::format::{payload_crc, u32_at};
+use crate::storage::{Storage, discard, read_full};
 
 const MAGIC: [u8; 4] = *b"CRST";
 const HEADER_BYTES: usize = 12;
@@ -31,12 +32,11 @@ impl StateFiles {
     /// If the name is not one, or the disk fails; then the old content or the new one is there.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), StateError> {
         let file = file_name(name)?;
-        check_len(content)?;
-        let mut bytes = Vec::with_capacity(HEADER_BYTES + content.len());
-        bytes.extend_from_slice(&MAGIC);
-        bytes.extend_from_slice(&(content.len() as u32).to_le_bytes());
-        bytes.extend_from_slice(&checksum(name, content).to_le_bytes());
-        bytes.extend_from_slice(content);
+        if content.len() > STATE_BYTES {
+            return Err(io::Error::from(io::ErrorKind::FileTooLarge).into());
+        }
+        let (len, crc) = (content.len() as u32, checksum(name, content));
+        let bytes = [&MAGIC[..], &len.to_le_bytes(), &crc.to_le_bytes(), content].concat();
         Ok(replace(&*self.storage, &file, &bytes)?)
     }
 
@@ -54,13 +54,13 @@ impl StateFiles {
             Ok(read) if read < HEADER_BYTES || header[..4] != MAGIC => return Err(damaged()),
             Ok(_) => {}
         }
-        let len = crate::format::u32_at(&header, 4) as usize;
+        let len = u32_at(&header, 4) as usize;
         if len > STATE_BYTES {
             return Err(damaged());
         }
         let mut content = vec![0; len];
         let read = read_full(&*self.storage, &file, HEADER_BYTES as u64, &mut content)?;
-        let crc = crate::format::u32_at(&header, 8);
+        let crc = u32_at(&header, 8);
         if read < len || crc != checksum(name, &content) {
             return Err(damaged());
         }
@@ -68,17 +68,11 @@ impl StateFiles {
     }
 }
 
-fn check_len(content: &[u8]) -> io::Result<()> {
-    if content.len() > STATE_BYTES { Err(io::ErrorKind::FileTooLarge.into()) } else { Ok(()) }
-}
-
 /// Puts a new file in the place of the old one, durably.
 pub(crate) fn replace(storage: &dyn Storage, file: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{file}.tmp");
-    match storage.delete(&temporary) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => storage.create(&temporary)?,
-    }
+    discard(storage, &temporary)?;
+    storage.create(&temporary)?;
     storage.write_at(&temporary, 0, bytes)?;
     storage.sync(&temporary)?;
     storage.rename(&temporary, file)?;
@@ -86,7 +80,7 @@ pub(crate) fn replace(storage: &dyn Storage, file: &str, bytes: &[u8]) -> io::Re
 }
 
 fn checksum(name: &str, content: &[u8]) -> u32 {
-    crate::format::payload_crc(&[name.as_bytes(), &(content.len() as u32).to_le_bytes(), content])
+    payload_crc(&[name.as_bytes(), &(content.len() as u32).to_le_bytes(), content])
 }
 
 pub(crate) fn file_name(name: &str) -> Result<String, StateError> {

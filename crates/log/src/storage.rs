@@ -79,6 +79,14 @@ pub(crate) fn len_of(storage: &dyn Storage, name: &str) -> io::Result<Option<u64
     Ok(files.into_iter().find(|(file, _)| file == name).map(|(_, len)| len))
 }
 
+/// Deletes a file that an earlier try may have left.
+pub(crate) fn discard(storage: &dyn Storage, name: &str) -> io::Result<()> {
+    match storage.delete(name) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
 /// Reads until `buffer` is full or the file ends; returns how many bytes were read.
 ///
 /// # Errors

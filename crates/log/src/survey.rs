@@ -30,13 +30,8 @@ pub fn survey(storage: &dyn Storage) -> io::Result<Vec<SegmentFile>> {
         let Some(number) = segment_number(&name) else { continue };
         let mut header = [0; SEGMENT_HEADER_BYTES];
         read_full(storage, &name, 0, &mut header)?;
-        found.push(SegmentFile {
-            name,
-            number,
-            len,
-            version: SegmentHeader::version(&header),
-            header,
-        });
+        let version = SegmentHeader::version(&header);
+        found.push(SegmentFile { name, number, len, version, header });
     }
     found.sort_by_key(|segment| segment.number);
     Ok(found)

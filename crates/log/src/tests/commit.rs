@@ -18,11 +18,13 @@ fn everything_queued_is_reported_once_in_order_and_durable() {
     let storage = Arc::new(MemStorage::new());
     let (log, ..) = open(&storage);
     let (done, reports) = mpsc::channel();
-    let committer = Committer::spawn(log, 16, move |report| done.send(report).unwrap()).unwrap();
+    let committer = Committer::spawn(log, 256, move |report| done.send(report).unwrap()).unwrap();
     let queue = committer.queue();
-    (1..=200).for_each(|number| queue.append(request(number)).unwrap());
-    queue.append(Append { payload: vec![Bytes::from(vec![0; 17 << 20])], ..request(0) }).unwrap();
-    queue.forget(77).unwrap();
+    (1..=200).for_each(|number| queue.try_append(request(number)).unwrap());
+    queue
+        .try_append(Append { payload: vec![Bytes::from(vec![0; 17 << 20])], ..request(0) })
+        .unwrap();
+    queue.try_forget(77).unwrap();
     drop(queue);
     let log = committer.close().unwrap();
     assert_eq!(log.synced_sequence(), 200);
@@ -50,11 +52,11 @@ fn a_group_costs_one_sync() {
     })
     .unwrap();
     let queue = committer.queue();
-    queue.append(request(1)).unwrap();
+    queue.try_append(request(1)).unwrap();
     // The thread is held in its first report while four more gather.
     wait.recv().unwrap();
     let before = storage.syncs();
-    (2..=5).for_each(|number| queue.append(request(number)).unwrap());
+    (2..=5).for_each(|number| queue.try_append(request(number)).unwrap());
     assert_eq!(queue.load(), (4, 16));
     (0..5).for_each(|_| release.send(()).unwrap());
     drop(queue);
@@ -71,11 +73,11 @@ fn a_failed_sync_is_the_last_report() {
     let committer = Committer::spawn(log, 4, move |report| done.send(report).unwrap()).unwrap();
     let queue = committer.queue();
     storage.fail_syncs(1);
-    queue.append(request(1)).unwrap();
+    queue.try_append(request(1)).unwrap();
     let reports: Vec<_> = reports.iter().collect();
     assert!(matches!(reports[..], [Committed::Poisoned(_)]), "{reports:?}");
     // The thread is gone: the queue says so .
-    assert!(!queue.append(request(2)).unwrap_err().full);
+    assert!(!queue.try_append(request(2)).unwrap_err().full);
 }
 
 #[test]
@@ -87,7 +89,7 @@ fn the_last_report_has_the_cause_of_a_failed_append() {
     storage.fail_syncs(1);
     // The record needs a new segment, which can't be made.
     let payload = vec![Bytes::from(vec![1; 1 << 20])];
-    committer.queue().append(Append { payload, ..request(1) }).unwrap();
+    committer.queue().try_append(Append { payload, ..request(1) }).unwrap();
     let reports: Vec<_> = reports.iter().collect();
     assert!(matches!(reports[..], [Committed::Poisoned(SyncError::Append(_))]), "{reports:?}");
 }
@@ -108,10 +110,10 @@ fn what_is_forgotten_next_is_not_copied_first() {
     .unwrap();
     let queue = committer.queue();
     // A little of group 2 stands among many records of group 1.
-    queue.append(Append { group: 2, ..request(0) }).unwrap();
-    (1..=200).for_each(|number| queue.append(request(number)).unwrap());
+    queue.try_append(Append { group: 2, ..request(0) }).unwrap();
+    (1..=200).for_each(|number| queue.try_append(request(number)).unwrap());
     while !matches!(reports.recv().unwrap(), Committed::Stored { tag: 200, .. }) {}
-    (1..=2).for_each(|group| queue.forget(group).unwrap());
+    (1..=2).for_each(|group| queue.try_forget(group).unwrap());
     release.send(()).unwrap();
     drop(queue);
     let log = committer.close().unwrap();
@@ -127,13 +129,13 @@ fn a_release_makes_the_committer_copy_the_next_segment() {
     let committer = Committer::spawn(log, 256, move |report| done.send(report).unwrap()).unwrap();
     let queue = committer.queue();
     for number in 1..=100 {
-        queue.append(request(number)).unwrap();
+        queue.try_append(request(number)).unwrap();
         if number % 20 == 0 {
             let payload = vec![Bytes::from_static(b"kept")];
-            queue.append(Append { group: 2, payload, ..request(0) }).unwrap();
+            queue.try_append(Append { group: 2, payload, ..request(0) }).unwrap();
         }
     }
-    queue.forget(1).unwrap();
+    queue.try_forget(1).unwrap();
     let next_copied = || loop {
         match reports.recv_timeout(Duration::from_secs(30)).expect("a segment is copied") {
             Committed::Collected(collected) => return collected.segment,
