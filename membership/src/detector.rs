@@ -32,7 +32,7 @@ mod timers;
 mod twin;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -288,32 +288,12 @@ impl Detector {
 
     /// Replaces the addresses for the first contact, for example after a look-up of a DNS name.
     pub fn set_seeds(&mut self, seeds: Vec<SocketAddr>) {
-        self.announcer.set_seeds(seeds);
+        self.announcer.seeds = seeds;
     }
 
-    /// Announces that this node starts or stops draining: a draining node serves, but gets no new
-    /// roles.
-    pub fn set_draining(&mut self, now: Duration, draining: bool) {
-        if !self.left && self.me().draining != draining {
-            let me = Identity { draining, ..self.me() };
-            self.change_identity(now, me);
-            self.settle(now);
-        }
-    }
-
-    /// Announces that this node has read its log, and serves at these ports.
-    pub fn set_started(&mut self, now: Duration, peer_port: u16, client_port: u16) {
-        if !self.left && self.me().starting {
-            let me = Identity { starting: false, peer_port, client_port, ..self.me() };
-            self.change_identity(now, me);
-            self.settle(now);
-        }
-    }
-
-    /// Announces this node's new address.
-    pub fn set_address(&mut self, now: Duration, ip: IpAddr) {
-        if !self.left && self.me().ip != ip {
-            let me = Identity { ip, ..self.me() };
+    /// Announces this identity under a new generation, unless it is the present one.
+    pub fn set_identity(&mut self, now: Duration, me: Identity) {
+        if !self.left && me != self.me() {
             self.change_identity(now, me);
             self.settle(now);
         }
@@ -410,8 +390,7 @@ impl Detector {
             self.renew_at = None;
         } else if self.renew_at.is_some_and(|at| at <= now) {
             self.counters.renewed += 1;
-            let me = self.me();
-            self.change_identity(now, me);
+            self.change_identity(now, self.me());
         }
         for stranger in self.refresh() {
             self.drive(now, |swim, runtime| swim.announce(stranger, runtime));
@@ -443,8 +422,7 @@ impl Detector {
     fn rebuild(&mut self, now: Duration) {
         self.broken = false;
         self.counters.rebuilt += 1;
-        let me = self.me();
-        let me = self.next_identity(me);
+        let me = self.next_identity(self.me());
         let members: Vec<_> = self.swim.iter_membership_state().cloned().collect();
         let rng = StdRng::from_rng(&mut self.rng);
         self.swim = Foca::new(me, self.config.profile.foca(), rng, PostcardCodec);

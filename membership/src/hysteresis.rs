@@ -23,8 +23,7 @@ const RELAPSE: Duration = Duration::from_secs(30);
 /// ```
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Hysteresis {
-    judged_bad: bool,
-    bad_since: Duration,
+    bad_since: Option<Duration>,
     good_since: Option<Duration>,
     hold: Duration,
     recovered_at: Option<Duration>,
@@ -34,31 +33,31 @@ impl Hysteresis {
     /// Takes in whether the thing is bad at `now`; returns whether it is judged bad.
     pub fn update(&mut self, now: Duration, is_bad: bool) -> bool {
         if is_bad {
-            if !self.judged_bad {
+            if !self.is_bad() {
                 let relapse = self.recovered_at.is_some_and(|at| now < at + RELAPSE);
                 self.hold = if relapse { (2 * self.hold).min(LONGEST_HOLD) } else { HOLD };
-                (self.judged_bad, self.bad_since) = (true, now);
+                self.bad_since = Some(now);
             }
             self.good_since = None;
-        } else if self.judged_bad {
+        } else if self.is_bad() {
             let since = *self.good_since.get_or_insert(now);
             if now >= since + self.hold {
-                (self.judged_bad, self.recovered_at) = (false, Some(now));
+                (self.bad_since, self.recovered_at) = (None, Some(now));
             }
         }
-        self.judged_bad
+        self.is_bad()
     }
 
     /// Whether the thing is judged bad.
     #[must_use]
     pub fn is_bad(&self) -> bool {
-        self.judged_bad
+        self.bad_since.is_some()
     }
 
     /// Since when the thing is judged bad; `None` while it is judged good.
     #[must_use]
     pub fn bad_since(&self) -> Option<Duration> {
-        self.judged_bad.then_some(self.bad_since)
+        self.bad_since
     }
 }
 

@@ -48,8 +48,6 @@ pub use detector::{Counters, Detector, DetectorConfig, Output, Profile};
 pub use hysteresis::Hysteresis;
 pub use identity::{Identity, KnownPeer, next_generation};
 pub use membership::{Effect, Lead, Membership};
-pub use supervisor::{
-    Allowance, Decision, Evidence, Facts, Reason, Step, Supervisor, decide as decide_revival,
-};
+pub use supervisor::{Evidence, Step, Supervisor};
 pub use trouble::Trouble;
 pub use view::{Member, MemberState, View};

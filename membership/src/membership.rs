@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use cortado_protocol::frame::{from_postcard, to_postcard};
 use cortado_protocol::health::Illness;
 use cortado_protocol::time::TOLERANCE_MS;
@@ -122,37 +122,25 @@ impl Membership {
     /// Handles a datagram. `from` is the sender's name, proved by its certificate.
     pub fn handle_packet(&mut self, now: Duration, unix_ms: u64, from: NodeId, data: &[u8]) {
         self.read_clock(now, unix_ms);
-        match data.split_first() {
+        let fits = data.len() <= limits::GOSSIP_BYTES;
+        match data {
             _ if self.left => return,
-            Some((&SWIM, dated)) => match dated.split_first_chunk() {
-                Some((clock, swim)) => {
-                    self.detector.handle_packet(now, unix_ms, from, swim);
-                    if from != self.me().id && self.detector.view().get(from).is_some() {
-                        self.has_new_clocks |=
-                            self.clocks.hear(now, from, u64::from_le_bytes(*clock));
-                    }
+            [SWIM, dated @ ..] if let Some((clock, swim)) = dated.split_first_chunk() => {
+                self.detector.handle_packet(now, unix_ms, from, swim);
+                if self.is_other_member(from) {
+                    self.has_new_clocks |= self.clocks.hear(now, from, u64::from_le_bytes(*clock));
                 }
-                None => self.malformed += 1,
+            }
+            [ELECTION, said @ ..] if fits => match from_postcard::<Said>(said) {
+                Ok(said) if said.troubles.len() <= NAMED => self.hear(now, from, said),
+                _ => self.malformed += 1,
             },
-            Some((&ELECTION, message)) if data.len() <= limits::GOSSIP_BYTES => {
-                match from_postcard::<Said>(message) {
-                    Ok(said) if said.troubles.len() <= NAMED => self.hear(now, from, said),
-                    _ => self.malformed += 1,
-                }
-            }
-            Some((&HEALTH, report)) if data.len() <= limits::GOSSIP_BYTES => {
-                match from_postcard::<Report>(report) {
-                    Ok(report) if report.is_sensible() => {
-                        // A report in this node's own name comes from another process with its
-                        // certificate.
-                        let other = from != self.me().id;
-                        if other && self.detector.view().get(from).is_some() {
-                            self.reports.hear(now, from, report);
-                        }
-                    }
-                    _ => self.malformed += 1,
-                }
-            }
+            [HEALTH, report @ ..] if fits => match from_postcard::<Report>(report) {
+                Ok(report) if !report.is_sensible() => self.malformed += 1,
+                Ok(report) if self.is_other_member(from) => self.reports.hear(now, from, report),
+                Ok(_) => {}
+                Err(_) => self.malformed += 1,
+            },
             _ => self.malformed += 1,
         }
         self.settle(now);
@@ -219,21 +207,25 @@ impl Membership {
         self.detector.set_seeds(seeds);
     }
 
-    /// As [`Detector::set_draining`].
+    /// Announces that this node starts or stops draining: a draining node serves, but gets no new
+    /// roles.
     pub fn set_draining(&mut self, now: Duration, draining: bool) {
-        self.detector.set_draining(now, draining);
+        self.detector.set_identity(now, Identity { draining, ..self.me() });
         self.settle(now);
     }
 
-    /// As [`Detector::set_started`].
+    /// Announces that this node has read its log, and serves at these ports.
     pub fn set_started(&mut self, now: Duration, peer_port: u16, client_port: u16) {
-        self.detector.set_started(now, peer_port, client_port);
+        if self.me().starting {
+            let me = Identity { starting: false, peer_port, client_port, ..self.me() };
+            self.detector.set_identity(now, me);
+        }
         self.settle(now);
     }
 
-    /// As [`Detector::set_address`].
+    /// Announces this node's new address.
     pub fn set_address(&mut self, now: Duration, ip: IpAddr) {
-        self.detector.set_address(now, ip);
+        self.detector.set_identity(now, Identity { ip, ..self.me() });
         self.settle(now);
     }
 
@@ -277,6 +269,11 @@ impl Membership {
     #[must_use]
     pub fn me(&self) -> Identity {
         self.detector.me()
+    }
+
+    /// A datagram in this node's own name comes from another process with its certificate.
+    fn is_other_member(&self, sender: NodeId) -> bool {
+        sender != self.me().id && self.detector.view().get(sender).is_some()
     }
 
     /// Takes in this node's wall clock, and judges it.
@@ -407,10 +404,7 @@ impl Membership {
 }
 
 fn marked(kind: u8, data: &[u8]) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(1 + data.len());
-    bytes.put_u8(kind);
-    bytes.put_slice(data);
-    bytes.freeze()
+    [&[kind], data].concat().into()
 }
 
 #[cfg(test)]

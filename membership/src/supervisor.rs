@@ -1,7 +1,7 @@
 //! Brings back nodes that are down. Every node has a supervisor; only the elected node's acts.
 //!
 //! Owns the number of revivals of each node and the time of its next inspection. Before it touches
-//! a node, a *reviver* (process, container engine) inspects the node, and [`decide`] judges what
+//! a node, a *reviver* (process, container engine) inspects the node, and `decide` judges what
 //! was found: a report of the failure detector alone is not enough. Sans-IO: the daemon hands in
 //! the view, whether this node leads, and what the reviver found and did, and carries out each
 //! [`Step`].
@@ -23,7 +23,8 @@ use cortado_protocol::event::Happening;
 
 use crate::{MemberState, Trouble, View};
 use budget::Budget;
-pub use decision::{Allowance, Decision, Evidence, Facts, Reason, decide};
+pub use decision::Evidence;
+use decision::{Allowance, Decision, Facts, Reason, decide};
 
 /// How long a member that has sent nothing since this node started has to answer before it is
 /// inspected: after a start of the whole cluster the other nodes are starting, too.
@@ -137,11 +138,8 @@ impl Supervisor {
                 target.phase = Phase::Idle;
             }
             target.down = is_down;
-            if !member.state.is_unfit() {
-                target.says_ill_since = None;
-            } else if target.says_ill_since.is_none() {
-                target.says_ill_since = Some(now);
-            }
+            target.says_ill_since =
+                member.state.is_unfit().then(|| target.says_ill_since.unwrap_or(now));
             if let Some(since) = target.says_ill_since {
                 if target.phase == Phase::Idle {
                     target.phase = Phase::Due(since + ILL_FOR);
@@ -160,7 +158,7 @@ impl Supervisor {
         self.targets.retain(|id, target| {
             named.contains(id) || target.phase == Phase::Busy || !target.budget.is_fresh(now)
         });
-        self.settle(now);
+        self.tick(now);
     }
 
     /// Takes in whether this node leads, and what other supervisors know of revived nodes.
@@ -177,7 +175,7 @@ impl Supervisor {
             self.targets.values_mut().for_each(|target| target.ill_since = None);
         }
         self.leads = leads;
-        self.settle(now);
+        self.tick(now);
     }
 
     /// The reviver has seen a node end. A supervisor that leads inspects the node at once, whatever
@@ -190,7 +188,7 @@ impl Supervisor {
         {
             target.phase = Phase::Due(now);
         }
-        self.settle(now);
+        self.tick(now);
     }
 
     /// Inspects all members that seem well. Call it every few seconds: the health check of a node may
@@ -204,7 +202,7 @@ impl Supervisor {
                 target.phase = Phase::Due(now);
             }
         }
-        self.settle(now);
+        self.tick(now);
     }
 
     /// Takes in what the reviver found, and decides what to do.
@@ -265,7 +263,7 @@ impl Supervisor {
                 self.outbox.push_back(Step::Record(what));
             }
         }
-        self.settle(now);
+        self.tick(now);
     }
 
     /// Takes in the result of a start.
@@ -291,12 +289,7 @@ impl Supervisor {
             };
             target.phase = if target.down { Phase::Due(now + pause) } else { Phase::Idle };
         }
-        self.settle(now);
-    }
-
-    /// Inspects the nodes that are due. Call it at [`Self::next_deadline`].
-    pub fn tick(&mut self, now: Duration) {
-        self.settle(now);
+        self.tick(now);
     }
 
     /// When [`Self::tick`] is due; `None` while there is nothing to do.
@@ -315,7 +308,8 @@ impl Supervisor {
         self.outbox.pop_front()
     }
 
-    fn settle(&mut self, now: Duration) {
+    /// Inspects the nodes that are due. Call it at [`Self::next_deadline`].
+    pub fn tick(&mut self, now: Duration) {
         if !self.leads {
             return;
         }

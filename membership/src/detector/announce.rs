@@ -23,7 +23,7 @@ use crate::{Identity, KnownPeer, View};
 const ROUND: usize = 32;
 
 pub(super) struct Announcer {
-    seeds: Vec<SocketAddr>,
+    pub(super) seeds: Vec<SocketAddr>,
     known: BTreeMap<NodeId, SocketAddr>,
     /// When the next round is due.
     pub(super) next: Duration,
@@ -33,10 +33,6 @@ impl Announcer {
     pub(super) fn new(seeds: Vec<SocketAddr>, known: Vec<KnownPeer>, next: Duration) -> Self {
         let known = known.into_iter().take(MEMBERS).map(|peer| (peer.id, peer.gossip)).collect();
         Self { seeds, known, next }
-    }
-
-    pub(super) fn set_seeds(&mut self, seeds: Vec<SocketAddr>) {
-        self.seeds = seeds;
     }
 
     /// Records a node's address; returns whether that changed anything.

@@ -35,9 +35,6 @@ impl Packet {
         }
         let header = PostcardCodec.decode_header(&mut data).map_err(|_| Refusal::Malformed)?;
         let mut updates = Vec::new();
-        if data.len() == 1 {
-            return Err(Refusal::Malformed);
-        }
         if data.len() >= 2 {
             // The count only ends the loop; no memory is allocated for it.
             for _ in 0..data.get_u16() {

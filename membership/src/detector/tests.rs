@@ -166,9 +166,9 @@ fn a_node_declared_down_persists_a_new_generation_before_it_sends() {
 fn a_node_announces_a_new_address_under_a_new_generation() {
     let mut detector = detector(2);
     let [old, new] = [detector.me().ip, "10.0.0.99".parse().unwrap()];
-    detector.set_address(at(1), old);
+    detector.set_identity(at(1), Identity { ip: old, ..detector.me() });
     assert_eq!(outputs(&mut detector), []);
-    detector.set_address(at(1), new);
+    detector.set_identity(at(1), Identity { ip: new, ..detector.me() });
     let outputs = outputs(&mut detector);
     assert_eq!(outputs[0], Output::Persist { generation: WALL_MS + 1 });
     assert_eq!((detector.me().ip, detector.me().generation), (new, WALL_MS + 1));

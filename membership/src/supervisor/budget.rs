@@ -67,9 +67,7 @@ impl Budget {
     }
 
     fn forget(&mut self, now: Duration) {
-        while self.0.front().is_some_and(|at| *at <= now) {
-            self.0.pop_front();
-        }
+        while self.0.pop_front_if(|at| *at <= now).is_some() {}
     }
 }
 

@@ -22,7 +22,7 @@ pub enum Evidence {
 
 /// Whether a node may be revived again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Allowance {
+pub(super) enum Allowance {
     /// Yes.
     Now,
     /// Not before this time.
@@ -33,25 +33,25 @@ pub enum Allowance {
 
 /// The facts that a decision rests on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub(super) struct Facts {
     /// What the reviver found.
-    pub evidence: Evidence,
+    pub(super) evidence: Evidence,
     /// Whether it has been ill for long enough to be called hung.
-    pub hung: bool,
+    pub(super) hung: bool,
     /// Whether the supervisor can reach it.
-    pub reachable: bool,
+    pub(super) reachable: bool,
     /// Whether it has reported for long enough that it is ill, or its health check has failed for as
     /// long.
-    pub ill_for_long: bool,
+    pub(super) ill_for_long: bool,
     /// Whether the supervisor reaches a majority of the known members.
-    pub majority: bool,
+    pub(super) majority: bool,
     /// Whether it may be revived.
-    pub allowance: Allowance,
+    pub(super) allowance: Allowance,
 }
 
 /// Why a node that is down is left alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Reason {
+pub(super) enum Reason {
     /// The operator stopped it.
     #[error("it was stopped on purpose")]
     Retired,
@@ -74,7 +74,7 @@ pub enum Reason {
 
 /// What to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub(super) enum Decision {
     /// Start it.
     Start,
     /// End it, then start it.
@@ -92,8 +92,7 @@ pub enum Decision {
 /// sees a majority, and if its own health check has failed for a while or it has reported for long
 /// that it is ill: a healthy node behind a cut must be left alone. `look_again` is when an ill node
 /// is inspected next.
-#[must_use]
-pub fn decide(facts: &Facts, look_again: Duration) -> Decision {
+pub(super) fn decide(facts: &Facts, look_again: Duration) -> Decision {
     let revive = |how| match facts.allowance {
         Allowance::Now => how,
         Allowance::Later(at) => Decision::Wait(at),
