@@ -20,7 +20,7 @@ const KEY_BYTES: usize = 1_024;
 pub struct Counting<'p> {
     plan: &'p StreamPlan,
     rules: Rules,
-    texts: Texts,
+    pub(crate) texts: Texts,
     /// The relevant fields of an event, each with a separator behind it, and the place in `all`.
     found: HashMap<String, u32>,
     /// The numbers of the texts that [`counted_by`] gives.
@@ -60,11 +60,6 @@ impl<'p> Counting<'p> {
     pub(crate) fn numbers(&self, number: u32) -> (&[u32], &[u32]) {
         let (keys, paths) = &self.all[number as usize];
         (keys, paths)
-    }
-
-    /// The texts that have these numbers.
-    pub(crate) fn texts(&self) -> &Texts {
-        &self.texts
     }
 }
 
@@ -214,7 +209,7 @@ mod tests {
         for (number, (keys, paths)) in texts {
             let (of_keys, of_paths) = counting.numbers(number);
             let texts = |all: &[u32]| {
-                all.iter().map(|number| counting.texts().value(*number)).collect::<Vec<_>>()
+                all.iter().map(|number| counting.texts.value(*number)).collect::<Vec<_>>()
             };
             assert_eq!(
                 (texts(of_keys), texts(of_paths)),

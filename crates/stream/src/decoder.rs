@@ -130,15 +130,8 @@ impl<'c> Decoder<'c> {
         let cells = inputs.iter().map(|input| input.place + 1).max().filter(|_| !is_widened);
         let layout = cells.map(|cells| (columns.layout(), cells));
         let (hidden, rows) = (wanted.iter().filter_map(place).collect(), EventRows::new(&wanted));
-        Ok(Self {
-            inputs,
-            hidden,
-            rows,
-            misfits: Vec::new(),
-            spare: Document::exact(),
-            layout,
-            cells: Vec::new(),
-        })
+        let (misfits, spare, cells) = (Vec::new(), Document::exact(), Vec::new());
+        Ok(Self { inputs, hidden, rows, misfits, spare, layout, cells })
     }
 
     /// Adds the event with this time and this line.
@@ -224,10 +217,7 @@ impl<'c> Decoder<'c> {
     /// # Errors
     /// If the line is no JSON.
     pub fn push_target(&mut self, target: &Target, line: &[u8]) -> Result<(), DeltaError> {
-        self.push_fact(
-            0,
-            &Fact { horizon_ms: target.horizon_ms, ..Fact::new(&target.id, target.at_ms, 0, 0) },
-            line,
-        )
+        let fact = Fact::new(&target.id, target.at_ms, 0, 0);
+        self.push_fact(0, &Fact { horizon_ms: target.horizon_ms, ..fact }, line)
     }
 }

@@ -23,7 +23,7 @@ use crate::carried::Carried;
 use crate::compressed::Density;
 use crate::event::{Fact, Facts, Kept, Spelling, Standing};
 use annex::Annex;
-use block::Block;
+use block::{Block, Opened};
 use packed::{MARK, Packed};
 use terms::Terms;
 
@@ -66,12 +66,8 @@ pub(crate) fn encode_rekeyed<'l>(
     all: &Facts<'_>,
     lines: impl Iterator<Item = &'l [u8]> + Clone,
 ) -> Bytes {
-    [
-        frame::to_postcard(&(MARK, Packed::new(all, lines, Density::Quick).0)),
-        Terms::of(all).encode(),
-    ]
-    .concat()
-    .into()
+    let packed = frame::to_postcard(&(MARK, Packed::new(all, lines, Density::Quick).0));
+    [packed, Terms::of(all).encode()].concat().into()
 }
 
 fn with_terms(identity: u64, terms: &[u8]) -> u64 {
@@ -103,13 +99,13 @@ pub struct Delta<'d>(Form<'d>, Option<Annex>);
 enum Form<'d> {
     Empty,
     Plain(&'d [u8]),
-    Packed(block::Opened),
+    Packed(Box<Opened>),
 }
 
 impl Block<'_> {
     /// Its events, with their lines.
     pub(crate) fn events(&self) -> Result<Delta<'static>, cortado_engine::FinalError> {
-        self.opened().map(|opened| Delta(Form::Packed(opened), None))
+        self.opened().map(|opened| Delta(Form::Packed(opened.into()), None))
     }
 }
 
@@ -125,7 +121,7 @@ impl<'d> Delta<'d> {
             [MARK, rest @ ..] => {
                 let (packed, terms, annex) = sections(rest).ok_or(BAD_FACTS)?;
                 let unpacked = packed.unpack().ok_or(BAD_FACTS)?;
-                Self(Form::Packed(Box::new((packed, unpacked, terms, None))), annex)
+                Self(Form::Packed(Opened { packed, unpacked, terms, origins: None }.into()), annex)
             }
             _ => Self(Form::Plain(bytes), None),
         })
@@ -137,9 +133,9 @@ impl<'d> Delta<'d> {
             Form::Empty => Some(Facts::default()),
             Form::Plain(bytes) => plain::split(bytes).map(|(facts, _)| facts),
             Form::Packed(opened) => {
-                let mut all = opened.1.facts().ok_or(BAD_FACTS)?;
-                opened.2.apply(&mut all.facts);
-                if let Some(origins) = &opened.3 {
+                let mut all = opened.unpacked.facts().ok_or(BAD_FACTS)?;
+                opened.terms.apply(&mut all.facts);
+                if let Some(origins) = &opened.origins {
                     return origins.apply(&mut all.facts).map(|()| all).ok_or(BAD_FACTS);
                 }
                 Some(all)
@@ -171,7 +167,7 @@ impl<'d> Delta<'d> {
             Form::Empty => return Ok(()),
             Form::Plain(bytes) => plain::split(bytes).ok_or(BAD_FACTS)?.1,
             Form::Packed(opened) => {
-                unpacked = opened.0.lines().ok_or(BAD_LINES)?;
+                unpacked = opened.packed.lines().ok_or(BAD_LINES)?;
                 &unpacked[..]
             }
         };

@@ -37,26 +37,20 @@ enum Place {
 )]
 pub struct InvalidDestination(String);
 
-/// Why a webhook may not go to a host. The text says who can allow it, and does not name the host's address.
+/// Why a webhook may not go to a host. The text says who can allow it, and does not name the host's address:
+/// `host` is as the webhook names it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the fields")]
 pub enum Forbidden {
     /// The address is not public, and no admin has named it.
     #[error(
         "{host} is a loopback, private or link-local address, which only an admin's plan may name; an operator can list \
          its network in webhook_allow"
     )]
-    NotPublic {
-        /// The host as the webhook names it.
-        host: String,
-    },
+    NotPublic { host: String },
     /// The operator's list lacks it.
     #[error("{host}:{port} is not in webhook_allow of the nodes: ask their operator")]
-    NotListed {
-        /// The host as the webhook names it.
-        host: String,
-        /// Its port.
-        port: u16,
-    },
+    NotListed { host: String, port: u16 },
 }
 
 impl FromStr for Destination {

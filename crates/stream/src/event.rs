@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::carried::Carried;
 
 /// The facts of an event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fact<'a> {
     pub(crate) id: &'a str,
     /// Its time, in milliseconds since the Unix epoch.
@@ -39,19 +39,7 @@ pub struct Fact<'a> {
 impl<'a> Fact<'a> {
     /// The facts of an event that no window groups.
     pub(crate) fn new(id: &'a str, at_ms: i64, content: u64, position: u32) -> Self {
-        Self {
-            id,
-            at_ms,
-            content,
-            position,
-            keys: 0..0,
-            paths: 0..0,
-            spelling: Spelling::ANY,
-            horizon_ms: None,
-            arrival: None,
-            kept: None,
-            carried: Carried::default(),
-        }
+        Self { id, at_ms, content, position, ..Self::default() }
     }
 }
 
@@ -90,6 +78,12 @@ impl Standing {
 pub(crate) struct Spelling {
     pub(crate) id: u32,
     pub(crate) content: u32,
+}
+
+impl Default for Spelling {
+    fn default() -> Self {
+        Self::ANY
+    }
 }
 
 impl Spelling {

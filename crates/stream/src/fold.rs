@@ -129,15 +129,8 @@ impl<'w> Worker<'w> {
         ids: &'w mut SlotIds,
         scratch: &'w dyn Scratch,
     ) -> Self {
-        Self {
-            slots,
-            deltas,
-            ids,
-            scratch,
-            memory: usize::MAX,
-            ids_memory: usize::MAX,
-            now: Duration::ZERO,
-        }
+        let (memory, ids_memory) = (usize::MAX, usize::MAX);
+        Self { slots, deltas, ids, scratch, memory, ids_memory, now: Duration::ZERO }
     }
 
     /// The answer of each slot.
@@ -146,17 +139,14 @@ impl<'w> Worker<'w> {
         input: &Input<'_>,
         mut sink: S,
     ) -> Result<Vec<(Slot, S::Answer)>, FinalError> {
+        let Input { horizon_ms, epochs, has_one_horizon, role, .. } = *input;
         let near = Near::of(input.near);
-        self.ids.begin(self.slots, (&near, input.horizon_ms), self.now, self.ids_memory);
+        self.ids.begin(self.slots, (&near, horizon_ms), self.now, self.ids_memory);
         let mut states: Vec<_> = self.slots.iter().map(|_| S::State::default()).collect();
         let mut batches = self.deltas.list(input.batches)?.into_iter();
         loop {
-            let mut dedups: Vec<_> = states
-                .iter()
-                .map(|_| {
-                    Dedup::new((input.horizon_ms, input.epochs), input.has_one_horizon, input.role)
-                })
-                .collect();
+            let new = |_| Dedup::new((horizon_ms, epochs), has_one_horizon, role);
+            let mut dedups = Vec::from_iter(states.iter().map(new));
             let mut bytes = 0;
             // The other half is for the spare room of lists, and for sorting.
             while bytes <= self.memory / 2
@@ -202,7 +192,7 @@ impl<'w> Worker<'w> {
             Ok(keys)
         };
         let index = &mut self.ids.of(slot).parts;
-        for part in index.find(dedup.wanted(), (near, &read_keys), (scratch, memory / 2))? {
+        for part in index.find(&dedup.wanted, (near, &read_keys), (scratch, memory / 2))? {
             if !dedup.knows((part, 0)) {
                 scratch.between()?;
                 deltas.block(part, slot, &mut |part, read| {
@@ -230,7 +220,7 @@ impl<'w> Worker<'w> {
         let empty = minus(&lacking, &stored);
         for slot in self.slots.iter().filter(|_| !empty.is_empty()) {
             let index = &mut self.ids.of(slot).batches;
-            index.insert(&minus(&empty, index.batches()), std::iter::empty(), self.scratch);
+            index.insert(&minus(&empty, &index.batches), std::iter::empty(), self.scratch);
         }
         for batch in listed {
             for ((slot, stored), dedup) in

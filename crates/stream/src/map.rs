@@ -20,7 +20,7 @@ use crate::defect::Defect;
 use crate::delta::{self, Encoded};
 use crate::event::{Fact, Facts};
 use crate::letters::{CodedLetter, DeadLetter, DeadLetters, keeps_tag, pointer};
-use crate::plan::{StreamPlan, WindowKey, start_of};
+use crate::plan::{Field, StreamPlan, WindowKey, start_of};
 use crate::schema::SchemaSet;
 use crate::statement::{Record, TOMBSTONE, Target};
 use crate::summary::{Summary, WindowCount};
@@ -164,10 +164,8 @@ pub fn map_uncommitted(
         last: false,
     };
     let map = |(number, payload): (u64, &String)| {
-        Ok((
-            (header.edge(), number),
-            map_events(plan, schemas, slots, &header, number, payload.as_bytes())?,
-        ))
+        let mapped = map_events(plan, schemas, slots, &header, number, payload.as_bytes())?;
+        Ok(((header.edge(), number), mapped))
     };
     (0..).zip(payloads).map(map).collect()
 }
@@ -189,15 +187,9 @@ pub fn valid_event(
 ) -> Option<StoredEvent> {
     let mut reader = Reader::new(plan, schemas, Sent::at(sent_at_ms));
     let Event { line: raw, at_ms, content, horizon_ms, .. } = reader.read(0, line).ok()?;
-    Some(StoredEvent {
-        batch: 0,
-        position: 0,
-        at_ms,
-        id: reader.ids,
-        content,
-        raw: line.slice_ref(raw),
-        terms: EventTerms { horizon_ms, ..EventTerms::default() },
-    })
+    let (id, raw) = (reader.ids, line.slice_ref(raw));
+    let terms = EventTerms { horizon_ms, ..EventTerms::default() };
+    Some(StoredEvent { batch: 0, position: 0, at_ms, id, content, raw, terms })
 }
 
 /// The id that a dead letter has or would get, and its time as far as that can be read.
@@ -282,25 +274,16 @@ struct Reader<'b> {
 
 impl<'b> Reader<'b> {
     fn new(plan: &'b StreamPlan, schemas: &'b SchemaSet, sent: Sent) -> Self {
-        let (counting, text) = (Counting::new(plan, schemas.rules()), Vec::new());
+        let counting = Counting::new(plan, schemas.rules());
+        let (text, ids, cells) = Default::default();
         // Events with equal content must have equal values in every column, also in one that is added later.
         let event = if plan.has_columns() { Document::exact() } else { Document::default() };
-        Self {
-            plan,
-            schemas,
-            sent,
-            counting,
-            event,
-            text,
-            ids: String::new(),
-            carries: false,
-            cells: Vec::new(),
-        }
+        Self { plan, schemas, sent, counting, event, text, ids, carries: false, cells }
     }
 
     /// The deltas of the slots that have events. Each event comes with its position in the batch.
     fn deltas(&self, of_slots: &[Vec<(u32, Event<'_>)>]) -> Vec<(Slot, Encoded)> {
-        let mut places = vec![NONE; self.counting.texts().all().count()];
+        let mut places = vec![NONE; self.counting.texts.all().count()];
         let layout = self.schemas.columns(self.plan).layout();
         let (mut all, mut deltas) = (Facts::default(), Vec::new());
         let arrival = (!self.plan.has_horizon())
@@ -312,7 +295,7 @@ impl<'b> Reader<'b> {
                     let place = &mut places[*number as usize];
                     if *place == NONE {
                         *place = all.texts.len() as u32;
-                        all.texts.push(self.counting.texts().value(*number));
+                        all.texts.push(self.counting.texts.value(*number));
                     }
                     all.numbers.push(*place);
                 }
@@ -327,14 +310,8 @@ impl<'b> Reader<'b> {
                 };
                 let fact = Fact::new(&self.ids[id.clone()], at_ms, content, position);
                 let carried = Carried { layout, cells: &self.cells[cells.clone()] };
-                all.facts.push(Fact {
-                    keys: list(keys),
-                    paths: list(paths),
-                    horizon_ms,
-                    arrival,
-                    carried,
-                    ..fact
-                });
+                let (keys, paths) = (list(keys), list(paths));
+                all.facts.push(Fact { keys, paths, horizon_ms, arrival, carried, ..fact });
             }
             let lines = events.iter().map(|(_, event)| event.line);
             deltas.push((Slot(slot), delta::encode(self.schemas.rules(), &all, lines)));
@@ -383,15 +360,8 @@ impl<'b> Reader<'b> {
             Err(_) => TOMBSTONE,
         };
         let Target { at_ms, horizon_ms, .. } = *target;
-        Ok(Event {
-            line,
-            id: first..self.ids.len(),
-            at_ms,
-            content,
-            counted: NONE,
-            horizon_ms,
-            cells: 0..0,
-        })
+        let id = first..self.ids.len();
+        Ok(Event { line, id, at_ms, content, counted: NONE, horizon_ms, cells: 0..0 })
     }
 
     /// An `INSERT` may say when an event has `arrived`.
@@ -425,7 +395,7 @@ impl<'b> Reader<'b> {
         {
             let field = match plan.event_time().field() {
                 Some(field) if rules > Rules::V1 => pointer(field.path()),
-                _ => plan.time().to_owned(),
+                field => field.map_or("", Field::name).to_owned(),
             };
             return Err(Defect::Future { field, sent_at_ms });
         }
@@ -441,15 +411,8 @@ impl<'b> Reader<'b> {
         let counted = counting.of(event)?;
         let content = plan.content(event, rules, text);
         let horizon_ms = columns.horizon_ms(at_ms);
-        Ok(Event {
-            line,
-            id: first..ids.len(),
-            at_ms,
-            content,
-            counted,
-            horizon_ms,
-            cells: start..cells.len(),
-        })
+        let (id, cells) = (first..ids.len(), start..cells.len());
+        Ok(Event { line, id, at_ms, content, counted, horizon_ms, cells })
     }
 }
 

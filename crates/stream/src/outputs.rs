@@ -19,7 +19,7 @@ use crate::plan::WindowKey;
 use crate::retirement::{Checkpoint, LateBatch};
 
 /// A published batch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputBatch {
     /// When the first window with a row in it ends, in milliseconds since the Unix epoch;
     /// `i64::MAX` without rows of windows; for a checkpoint see [`crate::Fence`]. It is the first field, see [`OutputBatch::peek_oldest`].
@@ -123,20 +123,7 @@ impl OutputBatch {
     /// A batch without rows.
     #[must_use]
     pub fn new(cut: Cut, until_ms: i64) -> Self {
-        Self {
-            oldest_ms: i64::MAX,
-            until_ms,
-            cut,
-            windows: Vec::new(),
-            rows: Vec::new(),
-            end: None,
-            retired: None,
-            late: Vec::new(),
-            outputs: Vec::new(),
-            delivered: Vec::new(),
-            attachment: None,
-            late_times: LateTimes::default(),
-        }
+        Self { oldest_ms: i64::MAX, until_ms, cut, ..Self::default() }
     }
 
     /// Reads only the end of the first window from an encoded batch; `None` if the bytes are no output

@@ -17,7 +17,6 @@ mod span;
 mod values;
 mod webhook;
 
-use crate::statement::STATEMENTS;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,6 +25,7 @@ use cortado_engine::CompileError;
 use cortado_json::Node;
 use cortado_protocol::Rules;
 
+use crate::statement::STATEMENTS;
 use check::{
     Outputs, WINDOWS, check_alert, check_columns, check_rollup, check_webhook, check_window, pieces,
 };
@@ -85,6 +85,28 @@ pub struct PlanError {
     pub message: String,
 }
 
+impl PlanError {
+    fn at(plan: &str, offset: usize, message: String) -> Self {
+        let line = 1 + plan.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+        Self { line, message }
+    }
+}
+
+/// Checks some tables of a plan in their order. `check` also gets what it has made of the earlier ones.
+fn check_each<T, U>(
+    plan: &str,
+    tables: Vec<toml::Spanned<T>>,
+    mut check: impl FnMut(T, &[U]) -> Result<U, CompileError>,
+) -> Result<Vec<U>, PlanError> {
+    let mut all = Vec::with_capacity(tables.len());
+    for table in tables {
+        let start = table.span().start;
+        let checked = check(table.into_inner(), &all);
+        all.push(checked.map_err(|error| PlanError::at(plan, start, error.message))?);
+    }
+    Ok(all)
+}
+
 #[derive(Debug)]
 struct Checked {
     /// Its text, and the rules by which that was read.
@@ -93,24 +115,17 @@ struct Checked {
     id: EventId,
     time: EventTime,
     events_at: Option<Field>,
-    lateness_ms: i64,
     idle_ms: i64,
     skew_ms: i64,
     future_ms: Option<i64>,
     seal_ms: i64,
-    horizon_ms: i64,
     /// The longest horizon of any event.
     longest_horizon_ms: i64,
     /// The length of coarse panes, if it does not follow from the retention.
     coarse_ms: Option<i64>,
-    retention_ms: Option<i64>,
-    retention_bytes: Option<u64>,
-    /// The share of the retention that is retired at once, before it is rounded to windows.
-    step_ms: Option<i64>,
+    retention: Retention,
     quota_bytes: Option<u64>,
     columns: Columns,
-    /// The shortest time for which windows must be kept.
-    shortest_ms: i64,
     envelope: Option<String>,
     payload: Option<Payload>,
     windows: Vec<Window>,
@@ -143,46 +158,28 @@ impl StreamPlan {
     /// # Errors
     /// Like [`StreamPlan::parse`].
     pub fn parse_under(text: &str, rules: Rules) -> Result<Self, PlanError> {
-        let at = |offset: usize, message: String| {
-            let line = 1 + text.as_bytes().iter().take(offset).filter(|b| **b == b'\n').count();
-            PlanError { line, message }
-        };
+        let at = |offset: usize, message: String| PlanError::at(text, offset, message);
         if text.len() > PLAN_BYTES {
             return Err(at(0, format!("a plan has at most {PLAN_BYTES} bytes")));
         }
         let document: Document = toml::from_str(text).map_err(|error| {
             at(error.span().map_or(0, |span| span.start), error.message().to_owned())
         })?;
-        let Document {
-            name,
-            stream,
-            schemas,
-            columns,
-            checks,
-            windows,
-            rollups,
-            alerts,
-            audit,
-            webhooks,
-        } = document;
         let place = |span: Range<usize>| move |error: CompileError| at(span.start, error.message);
-        let here = place(stream.span());
-        let stream = stream.into_inner();
-        let has_columns = !columns.is_empty();
+        let here = place(document.stream.span());
+        let stream = document.stream.into_inner();
+        let has_columns = !document.columns.is_empty();
         if rules == Rules::V1 && (has_columns || stream.quota_bytes.is_some()) {
             return Err(here(identity::needs_upgrade("a stream with columns or a quota").into()));
         }
-        let column = |table: toml::Spanned<ColumnTable>| {
-            let here = place(table.span());
-            Column::new(table.into_inner()).map(|column| column.in_plan(rules)).map_err(here)
-        };
-        let mut columns = columns.into_iter().map(column).collect::<Result<Vec<_>, _>>()?;
+        let mut columns =
+            check_each(text, document.columns, |table, _| Ok(Column::new(table)?.in_plan(rules)))?;
         let (time, time_column) = EventTime::new(stream.time.get_ref(), &mut columns, rules)
             .map_err(place(stream.time.span()))?;
         let id =
             EventId::new(stream.id.get_ref(), &columns, rules).map_err(place(stream.id.span()))?;
-        let columns = Columns::new(columns, time_column).and_then(|all| all.with_checks(checks));
-        let columns = columns.map_err(here)?;
+        let columns = Columns::new(columns, time_column).map_err(here)?;
+        let columns = columns.with_checks(document.checks).map_err(here)?;
         columns.check_rules(rules).map_err(here)?;
         let events_at = stream.events_at.as_deref().map(|name| match rules {
             Rules::V1 => Err(identity::needs_upgrade("'events_at'").into()),
@@ -192,7 +189,7 @@ impl StreamPlan {
         let span = |text: &Option<String>, default: i64| {
             text.as_deref().map_or(Ok(default), |text| span_ms(text, 0)).map_err(&here)
         };
-        let (envelope, payload) = match schemas {
+        let (envelope, payload) = match document.schemas {
             None => (None, None),
             Some(schemas) => {
                 let here = place(schemas.span());
@@ -205,6 +202,7 @@ impl StreamPlan {
                 (envelope, payload.transpose()?)
             }
         };
+        let Document { windows, rollups, alerts, webhooks, .. } = document;
         if has_columns && windows.len() + rollups.len() + alerts.len() > 0 {
             let message = "a stream with [[columns]] has no [[windows]], [[rollups]] or [[alerts]]: \
                            use CREATE MATERIALIZED VIEW";
@@ -216,42 +214,29 @@ impl StreamPlan {
             return Err(at(0, message));
         }
         let mut outputs = Outputs::new();
-        let mut checked: Vec<Window> = Vec::with_capacity(windows.len());
-        for window in windows {
-            let here = place(window.span());
-            let window = window.into_inner();
-            outputs.claim(&window.output).map_err(here)?;
-            checked.push(check_window(window, rules).map_err(here)?);
-        }
-        let mut sums: Vec<Rollup> = Vec::with_capacity(rollups.len());
-        for rollup in rollups {
-            let here = place(rollup.span());
-            let rollup = rollup.into_inner();
-            outputs.claim(&rollup.output).map_err(here)?;
-            sums.push(check_rollup(rollup, checked[0].every_ms, rules).map_err(here)?);
-        }
-        let mut alarms: Vec<AlertRule> = Vec::with_capacity(alerts.len());
-        for alert in alerts {
-            let here = place(alert.span());
-            let rule = check_alert(alert.into_inner(), &checked, rules).map_err(here)?;
-            outputs.claim(&rule.output).map_err(here)?;
-            alarms.push(rule);
-        }
-        let mut hooks: Vec<Webhook> = Vec::with_capacity(webhooks.len());
-        for webhook in webhooks {
-            let here = place(webhook.span());
-            let hook =
-                check_webhook(webhook.into_inner(), (&outputs, &hooks), rules).map_err(here)?;
-            hooks.push(hook);
-        }
+        let mut windows = check_each(text, windows, |window, _| {
+            outputs.claim(&window.output)?;
+            check_window(window, rules)
+        })?;
+        let rollups = check_each(text, rollups, |rollup, _| {
+            outputs.claim(&rollup.output)?;
+            check_rollup(rollup, windows[0].every_ms, rules)
+        })?;
+        let alerts = check_each(text, alerts, |alert, _| {
+            let rule = check_alert(alert, &windows, rules)?;
+            outputs.claim(&rule.output).map(|()| rule)
+        })?;
+        let webhooks = check_each(text, webhooks, |webhook, earlier| {
+            check_webhook(webhook, (&outputs, earlier), rules)
+        })?;
         for (what, count) in
-            [("rollups", sums.len()), ("alerts", alarms.len()), ("webhooks", hooks.len())]
+            [("rollups", rollups.len()), ("alerts", alerts.len()), ("webhooks", webhooks.len())]
         {
             if count > WINDOWS {
                 return Err(at(0, format!("a plan has at most {WINDOWS} [[{what}]]")));
             }
         }
-        let (audit_columns, audit_payload) = match audit {
+        let (audit_columns, audit_payload) = match document.audit {
             None => (Vec::new(), None),
             Some(audit) => {
                 let here = place(audit.span());
@@ -261,38 +246,33 @@ impl StreamPlan {
                 (columns, payload.transpose().map_err(here)?)
             }
         };
-        let Retention { lateness_ms, horizon_ms, retention_ms, step_ms, shortest_ms } =
-            Retention::new(&stream, &mut checked, &alarms).map_err(here)?;
-        let has_horizon = stream.horizon.is_some() || rules < Rules::V4;
-        let horizon_ms = if has_horizon { horizon_ms } else { NO_HORIZON_MS };
+        let mut retention = Retention::new(&stream, &mut windows, &alerts).map_err(here)?;
+        if stream.horizon.is_none() && rules >= Rules::V4 {
+            retention.horizon_ms = NO_HORIZON_MS;
+        }
         Ok(Self(Arc::new(Checked {
             source: (text.to_owned(), rules),
-            longest_horizon_ms: horizon_ms,
+            longest_horizon_ms: retention.horizon_ms,
             coarse_ms: None,
-            name,
+            name: document.name,
             id,
             time,
             events_at,
-            lateness_ms,
-            horizon_ms,
-            retention_ms,
-            retention_bytes: stream.retention_bytes,
-            step_ms,
+            retention,
             quota_bytes: stream.quota_bytes,
             columns,
-            shortest_ms,
             seal_ms: span(&stream.seal, 600_000)?,
             idle_ms: span(&stream.idle, 10_000)?,
             skew_ms: span(&stream.skew, AHEAD_MS)?,
             future_ms: stream.future.as_ref().map(|_| span(&stream.future, 0)).transpose()?,
             envelope,
             payload,
-            windows: checked,
-            rollups: sums,
-            alerts: alarms,
+            windows,
+            rollups,
+            alerts,
             audit_columns,
             audit_payload,
-            webhooks: hooks,
+            webhooks,
         })))
     }
 
@@ -324,7 +304,8 @@ impl StreamPlan {
     #[must_use]
     pub fn coarse_pane_ms(&self) -> i64 {
         if self.has_columns() {
-            self.0.coarse_ms.unwrap_or_else(|| panes::coarse_ms(self.pane_ms(), self.0.step_ms))
+            let step_ms = self.0.retention.step_ms;
+            self.0.coarse_ms.unwrap_or_else(|| panes::coarse_ms(self.pane_ms(), step_ms))
         } else {
             self.pane_ms()
         }
@@ -333,7 +314,7 @@ impl StreamPlan {
     /// How long windows stay open after the watermark has passed their end, in milliseconds.
     #[must_use]
     pub fn lateness_ms(&self) -> i64 {
-        self.0.lateness_ms
+        self.0.retention.lateness_ms
     }
 
     /// The bytes beyond which the stream refuses events, if the plan says that.
@@ -342,22 +323,10 @@ impl StreamPlan {
         self.0.quota_bytes
     }
 
-    /// The field with an event's id: the last one of several, and nothing if events have no id.
-    #[must_use]
-    pub fn id(&self) -> &str {
-        self.id_fields().last().map_or("", Field::name)
-    }
-
     /// The fields that together are an event's id.
     #[must_use]
     pub fn id_fields(&self) -> &[Field] {
         self.0.id.fields()
-    }
-
-    /// The field with an event's time; nothing if that is the time of its arrival.
-    #[must_use]
-    pub fn time(&self) -> &str {
-        self.0.time.field().map_or("", Field::name)
     }
 
     /// Which times its events get.
@@ -425,14 +394,14 @@ impl StreamPlan {
     /// Longest time between two events with one id that contradict each other, in milliseconds.
     #[must_use]
     pub fn horizon_ms(&self) -> i64 {
-        self.0.horizon_ms
+        self.0.retention.horizon_ms
     }
 
     /// Whether it has begun with a horizon. Otherwise an id is taken while its event is kept, and the first event to
     /// [arrive](cortado_protocol::epochs) counts.
     #[must_use]
     pub fn has_horizon(&self) -> bool {
-        self.0.horizon_ms != NO_HORIZON_MS
+        self.horizon_ms() != NO_HORIZON_MS
     }
 
     /// The hash that tells a duplicate from a conflict.
@@ -444,8 +413,8 @@ impl StreamPlan {
     /// The length of a span in which ids are looked for, in milliseconds: a multiple of the length of
     /// windows of the plan's first kind.
     fn id_span_ms(&self) -> i64 {
-        let every = self.0.windows[0].every_ms;
-        (self.0.horizon_ms / ID_SPANS / every).max(1).saturating_mul(every)
+        let every = self.pane_ms();
+        (self.horizon_ms() / ID_SPANS / every).max(1).saturating_mul(every)
     }
 
     /// The start of the span of ids that has a time. A stream without a horizon has only one span.
@@ -476,7 +445,7 @@ impl StreamPlan {
     /// How long events are kept, in milliseconds, if not for ever.
     #[must_use]
     pub fn retention_ms(&self) -> Option<i64> {
-        self.0.retention_ms
+        self.0.retention.retention_ms
     }
 
     /// How long before a window ends the earliest event may be that affects what counts in it, in
@@ -493,20 +462,21 @@ impl StreamPlan {
     #[must_use]
     pub fn retires_before(&self, watermark_ms: i64) -> Option<i64> {
         let step = self.retention_step_ms()?;
-        Some(start_of(watermark_ms.saturating_sub(self.0.retention_ms?), step))
+        Some(start_of(watermark_ms.saturating_sub(self.retention_ms()?), step))
     }
 
     /// For how long after its end a window is kept in any case, in milliseconds; `None` without a retention.
     #[must_use]
     pub fn least_kept_ms(&self) -> Option<i64> {
-        let retention_ms = self.0.retention_ms?;
-        Some(self.0.retention_bytes.map_or(retention_ms, |_| retention_ms.min(self.0.shortest_ms)))
+        let retention_ms = self.retention_ms()?;
+        let shortest_ms = self.0.retention.shortest_ms;
+        Some(self.retention_bytes().map_or(retention_ms, |_| retention_ms.min(shortest_ms)))
     }
 
     /// How many bytes of events are kept, if the plan says that.
     #[must_use]
     pub fn retention_bytes(&self) -> Option<u64> {
-        self.0.retention_bytes
+        self.0.retention.retention_bytes
     }
 
     /// Windows that end by this time have to be retired so that batches are dropped whose events are not
@@ -517,7 +487,7 @@ impl StreamPlan {
         let step = self.retention_step_ms()?;
         let wanted = until_ms.saturating_add(if self.has_horizon() { self.reach_ms() } else { 0 });
         let wanted = start_of(wanted.saturating_add(step - 1), step);
-        let latest = start_of(watermark_ms.saturating_sub(self.0.shortest_ms), step);
+        let latest = start_of(watermark_ms.saturating_sub(self.0.retention.shortest_ms), step);
         Some(wanted.min(latest))
     }
 
@@ -525,7 +495,7 @@ impl StreamPlan {
     #[must_use]
     pub fn retention_step_ms(&self) -> Option<i64> {
         let every = self.coarse_pane_ms();
-        Some((self.0.step_ms? / every).max(1).saturating_mul(every))
+        Some((self.0.retention.step_ms? / every).max(1).saturating_mul(every))
     }
 
     /// When a window ends, in milliseconds since the Unix epoch.
@@ -583,15 +553,14 @@ impl StreamPlan {
     /// The start of the window of the plan's first kind that contains a time.
     #[must_use]
     pub fn window_start(&self, at_ms: i64) -> i64 {
-        start_of(at_ms, self.0.windows[0].every_ms)
+        start_of(at_ms, self.pane_ms())
     }
 
     /// The start of the first and the end of the last window of the plan's first kind that contain
     /// events of these times.
     #[must_use]
     pub fn span_of(&self, first_ms: i64, last_ms: i64) -> Range<i64> {
-        let end = self.window_start(last_ms).saturating_add(self.0.windows[0].every_ms);
-        self.window_start(first_ms)..end
+        self.window_start(first_ms)..self.window_start(last_ms).saturating_add(self.pane_ms())
     }
 
     /// The fields of an event that have columns of their own in an audit file.
@@ -601,12 +570,6 @@ impl StreamPlan {
     }
 
     /// The field of an event that an audit file keeps as JSON; without one the whole event.
-    #[must_use]
-    pub fn audit_payload(&self) -> Option<&str> {
-        self.audit_payload_field().map(Field::name)
-    }
-
-    /// The same as a field.
     #[must_use]
     pub fn audit_payload_field(&self) -> Option<&Field> {
         self.0.audit_payload.as_ref()
@@ -684,7 +647,7 @@ impl StreamPlan {
     /// Whether the watermark closes a window.
     #[must_use]
     pub fn closes(&self, window: WindowKey, watermark_ms: i64) -> bool {
-        watermark_ms >= self.end_of(window).saturating_add(self.0.lateness_ms)
+        watermark_ms >= self.end_of(window).saturating_add(self.lateness_ms())
     }
 }
 

@@ -78,17 +78,8 @@ impl<'p> Recount<'p> {
     /// A count without events, of windows that start in the range (milliseconds since the Unix epoch).
     #[must_use]
     pub fn new(plan: &'p StreamPlan, range: Range<i64>) -> Self {
-        Self {
-            plan,
-            range,
-            traced: None,
-            seen: Vec::new(),
-            outside: Vec::new(),
-            elsewhere: Elsewhere::new(),
-            groups: Interned::default(),
-            paths: Interned::default(),
-            names: HashMap::new(),
-        }
+        let (traced, seen, outside, elsewhere, groups, paths, names) = Default::default();
+        Self { plan, range, traced, seen, outside, elsewhere, groups, paths, names }
     }
 
     /// The plan of its stream.

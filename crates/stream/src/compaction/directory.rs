@@ -111,7 +111,9 @@ impl PartInfo {
     /// Whether it may have the dead letter of a place.
     #[must_use]
     pub fn may_have_letter(&self, place: Place) -> bool {
-        matches!(&self.holds, Holds::Letters { generations, batches, .. } if batches.contains(&place.batch) && place.edge.generation().is_some_and(|generation| generations.contains(&generation)))
+        let Holds::Letters { generations, batches, .. } = &self.holds else { return false };
+        batches.contains(&place.batch)
+            && place.edge.generation().is_some_and(|generation| generations.contains(&generation))
     }
 }
 
@@ -228,11 +230,8 @@ pub struct NewPart {
 impl NewPart {
     /// A part that has only its meta slot.
     pub(super) fn of_meta(info: PartInfo, content: &impl Serialize) -> Self {
-        Self {
-            info,
-            place: None,
-            deltas: vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))],
-        }
+        let deltas = vec![(META_SLOT, frame::to_postcard(&Compressed::of(content)))];
+        Self { info, place: None, deltas }
     }
 }
 

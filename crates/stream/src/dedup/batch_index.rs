@@ -54,9 +54,9 @@ pub(crate) struct BatchIndex {
     aged: Duration,
     segments: Vec<Segment>,
     /// The batches of both.
-    batches: BatchSet,
+    pub(crate) batches: BatchSet,
     /// When the last fold began, and the bytes of memory that it allowed.
-    used: Duration,
+    pub(super) used: Duration,
     memory: usize,
     /// All batches of a stream without a horizon. No segment of it gets cold, so new ones leave others out.
     pub(super) live: Option<Arc<BatchSet>>,
@@ -65,15 +65,6 @@ pub(crate) struct BatchIndex {
 }
 
 impl BatchIndex {
-    /// The batches that it has.
-    pub(crate) fn batches(&self) -> &BatchSet {
-        &self.batches
-    }
-
-    pub(super) fn used(&self) -> Duration {
-        self.used
-    }
-
     /// A fold begins that needs these batches.
     pub(super) fn begin(&mut self, near: &BatchSet, now: Duration, memory: usize) {
         (self.used, self.memory) = (now, memory);
@@ -305,6 +296,6 @@ mod tests {
                 disk.used()
             );
         }
-        assert!(!intersects(index.batches(), &batches(0, 170)));
+        assert!(!intersects(&index.batches, &batches(0, 170)));
     }
 }

@@ -27,7 +27,7 @@ pub struct Dedup<'d> {
     ids: String,
     id_ends: Vec<usize>,
     /// The ids that are looked for, in order.
-    wanted: Vec<IdHash>,
+    pub(crate) wanted: Vec<IdHash>,
     /// The number of events at which irrelevant ones are dropped.
     thin_at: usize,
     /// Whether they are. That needs one horizon for all events.
@@ -78,7 +78,7 @@ impl<'d> Dedup<'d> {
         scratch: &dyn Scratch,
     ) -> BatchSet {
         self.events.sort_unstable_by_key(|seen| seen.event);
-        let new = minus(&without_parts(&self.known), index.batches());
+        let new = minus(&without_parts(&self.known), &index.batches);
         let of_new =
             self.events.iter().map(|seen| seen.event).filter(|event| contains(&new, event.batch()));
         let of_new: Vec<_> = of_new.collect();
@@ -91,14 +91,9 @@ impl<'d> Dedup<'d> {
         self.thin_at = 2 * self.events.len();
         index.find(&wanted, &mut |event| self.offer(event));
         self.wanted = wanted;
-        extend(&mut self.known, index.batches());
+        extend(&mut self.known, &index.batches);
         index.insert(&new, of_new.into_iter(), scratch);
         minus(near, &self.known)
-    }
-
-    /// The ids that [`Dedup::search`] has looked for, in order.
-    pub(crate) fn wanted(&self) -> &[IdHash] {
-        &self.wanted
     }
 
     pub(crate) fn knows(&self, batch: Batch) -> bool {

@@ -25,12 +25,8 @@ pub(crate) struct Near {
 
 impl Near {
     pub(crate) fn of(all: &BatchSet) -> Self {
-        let parts = all
-            .keys()
-            .copied()
-            .filter(|edge| edge.is_part() && contains(all, (*edge, 0)))
-            .collect();
-        Self { batches: Arc::new(without_parts(all)), parts }
+        let parts = all.keys().filter(|edge| edge.is_part() && contains(all, (**edge, 0)));
+        Self { batches: Arc::new(without_parts(all)), parts: parts.copied().collect() }
     }
 }
 
@@ -52,7 +48,7 @@ impl SlotIds {
         let batches = near.extract_if(.., |edge, _| !edge.is_part()).collect();
         for slot in slots.iter() {
             match self.0.get(&slot) {
-                Some(indexes) => extend(&mut near, &minus(&batches, indexes.batches.batches())),
+                Some(indexes) => extend(&mut near, &minus(&batches, &indexes.batches.batches)),
                 None => extend(&mut near, &batches),
             }
         }
@@ -96,7 +92,7 @@ impl SlotIds {
             batches.drop_cold(since);
             batches.live = (!has_horizon).then(|| Arc::clone(&near.batches));
         }
-        self.0.retain(|_, of| of.batches.used() >= now.saturating_sub(most));
+        self.0.retain(|_, of| of.batches.used >= now.saturating_sub(most));
     }
 
     pub(crate) fn of(&mut self, slot: Slot) -> &mut Indexes {

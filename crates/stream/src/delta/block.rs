@@ -142,18 +142,17 @@ pub(crate) fn encode(
     columns: &Columns,
     typed: &[EventColumn],
 ) -> Result<Bytes, FinalError> {
-    let coding = Coding::Dense;
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.kept.standing != Standing::Counts, row.fact.at_ms));
     let counted = &rows[..rows.partition_point(|row| row.kept.standing == Standing::Counts)];
     let key = counted.first().and_then(|row| Segment::longest(&row.id, plan, columns));
     let is_key = |column: &EventColumn| key.is_some_and(|(_, key)| key.name() == column.name);
     let (of_key, mut stored): (Vec<_>, Vec<_>) = typed.iter().cloned().partition(is_key);
-    let mut chunks = typed_chunks(counted, columns, (&stored, coding), key)?;
+    let mut chunks = typed_chunks(counted, columns, &stored, key)?;
     let key = of_key.first().zip(key).filter(|_| chunks.is_some());
     let key = key.map(|(column, (segment, _))| (signature(columns, column), segment));
     if key.is_none() && !of_key.is_empty() {
-        (chunks, stored) = (typed_chunks(counted, columns, (typed, coding), None)?, typed.to_vec());
+        (chunks, stored) = (typed_chunks(counted, columns, typed, None)?, typed.to_vec());
     }
     let chunks = chunks.unwrap_or_default();
     let keys = Vec::from_iter(
@@ -202,7 +201,7 @@ pub(super) fn without_columns(bytes: &Bytes) -> Option<Bytes> {
 fn typed_chunks(
     rows: &[&Row],
     columns: &Columns,
-    (typed, coding): (&[EventColumn], Coding),
+    typed: &[EventColumn],
     key: Option<(Segment, &Column)>,
 ) -> Result<Option<Vec<(u32, Bytes)>>, FinalError> {
     if typed.is_empty() {
@@ -229,7 +228,7 @@ fn typed_chunks(
                 }
             }
             let chunk = EventChunk::of(typed, chunk.pick(typed)?);
-            chunks.push(chunk.pack(coding).map(|bytes| (chunk.len() as u32, bytes)));
+            chunks.push(chunk.pack(Coding::Dense).map(|bytes| (chunk.len() as u32, bytes)));
         }
     }
     Ok(chunks.into_iter().collect())
@@ -315,29 +314,27 @@ impl<'r> Block<'r> {
         Ok(keys.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect())
     }
 
-    fn start_of_events(&self) -> usize {
-        self.start_of(usize::MAX) + self.head.keys.0 as usize
-    }
-
-    /// Its events, and their terms and origins.
-    fn packed(&self) -> Result<(Packed, Compressed), FinalError> {
-        let bytes = self.section(self.start_of_events(), self.head.events)?;
-        frame::from_postcard(&bytes).map_err(|_| FinalError::Damaged)
-    }
-
     /// Its events, which are read like those of a batch.
     pub(super) fn opened(&self) -> Result<Opened, FinalError> {
-        let (packed, rest) = self.packed()?;
+        let start = self.start_of(usize::MAX) + self.head.keys.0 as usize;
+        let events = self.section(start, self.head.events)?;
         let open = || {
+            let (packed, rest): (Packed, Compressed) = frame::from_postcard(&events).ok()?;
             let (unpacked, rest) = (packed.unpack()?, rest.bytes().ok()?);
             let ((mut terms, origins), arrivals): ((Terms, _), _) =
                 frame::with_optional_tail(&rest).ok()?;
             terms.arrivals = arrivals;
-            Some(Box::new((packed, unpacked, terms, Some(origins))))
+            Some(Opened { packed, unpacked, terms, origins: Some(origins) })
         };
         open().ok_or(FinalError::Damaged)
     }
 }
 
-/// Compressed events whose facts are decompressed. The last field is that of a block.
-pub(super) type Opened = Box<(Packed, Unpacked, Terms, Option<Origins>)>;
+/// Compressed events whose facts are decompressed.
+pub(super) struct Opened {
+    pub(super) packed: Packed,
+    pub(super) unpacked: Unpacked,
+    pub(super) terms: Terms,
+    /// Only a block has them.
+    pub(super) origins: Option<Origins>,
+}

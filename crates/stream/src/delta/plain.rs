@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::event::{Fact, Facts};
 
-fn put(mut delta: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, &mut delta).expect("facts have no unserializable type");
-    delta
+fn put(delta: &mut Vec<u8>, value: &impl Serialize) {
+    postcard::to_extend(value, delta).expect("facts have no unserializable type");
 }
 
 fn take<'a, T: Deserialize<'a>>(rest: &mut &'a [u8]) -> Option<T> {
@@ -23,10 +22,11 @@ pub(super) fn encode<'l>(all: &Facts<'_>, lines: impl Iterator<Item = &'l [u8]> 
     const FACT_BYTES: usize = 80;
     let room = lines.clone().map(|line| line.len() + FACT_BYTES);
     let room = room.chain(all.texts.iter().map(|text| text.len() + 1)).sum();
-    let mut delta = put(Vec::with_capacity(room), &(&all.texts, all.facts.len()));
+    let mut delta = Vec::with_capacity(room);
+    put(&mut delta, &(&all.texts, all.facts.len()));
     for Fact { id, at_ms, content, position, keys, paths, .. } in &all.facts {
         let numbers = (&all.numbers[keys.clone()], &all.numbers[paths.clone()]);
-        delta = put(delta, &(id, at_ms, content, position, numbers));
+        put(&mut delta, &(id, at_ms, content, position, numbers));
     }
     for line in lines {
         delta.extend_from_slice(&(line.len() as u32).to_le_bytes());
