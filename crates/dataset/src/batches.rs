@@ -116,7 +116,7 @@ impl TableReader {
                 self.next_file += 1;
                 continue;
             };
-            let Some(piece) = open.next_piece()? else {
+            let Some((payload, lines)) = open.next_piece()? else {
                 self.open = None;
                 continue;
             };
@@ -124,24 +124,18 @@ impl TableReader {
                 table: self.table,
                 number: self.number,
                 file: (self.next_file - 1) as u32,
-                offset: piece.offset,
-                first_line: piece.line,
-                content: content_hash(&piece.payload),
+                offset: open.offset,
+                first_line: open.line,
+                content: content_hash(&payload),
                 trace: trace_id(self.job, self.table, self.number),
                 stream: None,
             };
             self.number += 1;
-            return Ok(Some(Batch { header, payload: piece.payload, lines: piece.lines }));
+            open.offset += payload.len() as u64;
+            open.line += lines;
+            return Ok(Some(Batch { header, payload, lines }));
         }
     }
-}
-
-/// A piece of a file, cut by the cutter.
-struct Piece {
-    payload: Bytes,
-    offset: u64,
-    line: u64,
-    lines: u64,
 }
 
 impl OpenFile {
@@ -190,34 +184,24 @@ impl OpenFile {
         }
     }
 
-    fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
+    /// The payload of the next batch, and its number of lines. The caller moves `offset` and `line` behind it.
+    fn next_piece(&mut self) -> Result<Option<(Bytes, u64)>, Error> {
         if let Some(target) = self.of_columns {
-            let Some((payload, lines)) = self.source.columns(target)? else {
-                return self.check_end(true);
+            return match self.source.columns(target)? {
+                Some((payload, lines)) => Ok(Some((payload.into(), lines.into()))),
+                None => self.check_end(true),
             };
-            let piece = Piece {
-                payload: payload.into(),
-                offset: self.offset,
-                line: self.line,
-                lines: lines.into(),
-            };
-            self.offset += piece.payload.len() as u64;
-            self.line += piece.lines;
-            return Ok(Some(piece));
         }
         loop {
             match self.cutter.next(&self.buffer[self.start..self.end], self.eof) {
                 Cut::Batch { len, lines } => {
-                    let (offset, line) = (self.offset, self.line);
                     let payload = self.take(len);
                     if !self.encoded
-                        && let Some(why) = encoding::problem(&payload, offset, line)
+                        && let Some(why) = encoding::problem(&payload, self.offset, self.line)
                     {
                         return Err(Error::in_file(&self.path, why));
                     }
-                    self.offset += len as u64;
-                    self.line += lines;
-                    return Ok(Some(Piece { payload, offset, line, lines }));
+                    return Ok(Some((payload, lines)));
                 }
                 Cut::Skip { len, lines } => self.pass(len, lines),
                 Cut::NeedMore if !self.eof => self.fill(self.cutter.window())?,
@@ -227,7 +211,7 @@ impl OpenFile {
     }
 
     /// There is no further piece: checks that the file was read as it was submitted.
-    fn check_end(&self, eof: bool) -> Result<Option<Piece>, Error> {
+    fn check_end(&self, eof: bool) -> Result<Option<(Bytes, u64)>, Error> {
         if !eof || self.source.consumed() != self.bytes {
             return Err(self.changed("its length is another one"));
         }

@@ -32,12 +32,8 @@ impl Listing {
         }
         let mut search =
             Search { root, table, pattern: table.file_pattern(), found: Self::default() };
-        search.list(&Folder {
-            path: root,
-            name: "",
-            valid: true,
-            inside: &[(data.dev(), data.ino())],
-        })?;
+        let inside = &[(data.dev(), data.ino())];
+        search.list(&Folder { path: root, name: "", valid: true, inside })?;
         search.found.files.sort_unstable();
         if table.files.rules.checks_files() {
             search.refuse_table_formats()?;
@@ -183,11 +179,8 @@ impl Search<'_> {
             let real =
                 |name: &String| root.join(name).canonicalize().unwrap_or_else(|_| root.join(name));
             files.sort_by_cached_key(|name| real(name) != root.join(name));
-            skipped.extend(
-                files
-                    .extract_if(.., |name| !seen.insert(real(name)))
-                    .map(|name| format!("the link {name}")),
-            );
+            let links = files.extract_if(.., |name| !seen.insert(real(name)));
+            skipped.extend(links.map(|name| format!("the link {name}")));
             files.sort_unstable();
         } else if !pattern.contains(['*', '?']) && files.contains(pattern) {
             *files = vec![pattern.clone()];

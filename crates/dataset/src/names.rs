@@ -42,19 +42,16 @@ pub(crate) fn of_other_cases<'h>(headers: impl Iterator<Item = &'h [String]> + C
         (Renamed::new(), HashSet::<String>::from_iter(first.keys().cloned()));
     for header in headers {
         let mut spellings = HashMap::<_, HashSet<_>>::new();
-        header
-            .iter()
-            .for_each(|name| _ = spellings.entry(name.to_lowercase()).or_default().insert(name));
+        for name in header {
+            spellings.entry(name.to_lowercase()).or_default().insert(name);
+        }
         for name in header {
             let folded = name.to_lowercase();
             if spellings[&folded].len() > 1 && first[&folded] != name && !renamed.contains_key(name)
             {
                 let mut numbered = (1..).map(|number| format!("{name}_{number}"));
-                renamed.extend(
-                    numbered
-                        .find(|own| taken.insert(own.to_lowercase()))
-                        .map(|own| (name.clone(), own)),
-                );
+                let free = numbered.find(|own| taken.insert(own.to_lowercase()));
+                renamed.extend(free.map(|own| (name.clone(), own)));
             }
         }
     }

@@ -129,6 +129,10 @@ impl<'c> Numbers<'c> {
         self.reader.number(number, point, thousands)
     }
 
+    fn digits(&self, point: u8) -> impl Iterator<Item = Digits> {
+        self.examples.iter().map(move |number| Digits::of(number, point))
+    }
+
     /// Those of some spellings that read all values.
     pub(crate) fn fitting(&self, spellings: &[Spelling]) -> Vec<Spelling> {
         let fits = |spelling: &Spelling| {
@@ -207,41 +211,39 @@ impl<'c> Numbers<'c> {
 
     /// Whether all values have the same number of fractional digits, and at least one.
     pub(crate) fn are_amounts(&self) -> bool {
-        let scales = self.examples.iter().map(|number| Digits::of(number, b'.').fraction);
+        let scales = self.digits(b'.').map(|number| number.fraction);
         matches!(Vec::from_iter(BTreeSet::from_iter(scales))[..], [scale] if scale > 0)
     }
 
     /// Whether the values have no unit, and fractions of several lengths.
     pub(crate) fn differ_in_scale(&self, point: u8) -> bool {
-        let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
+        let scales = self.digits(point).map(|number| number.fraction);
         let scales = BTreeSet::from_iter(scales.filter(|scale| *scale > 0));
         self.units.is_empty() && scales.len() > 1
     }
 
     /// The most fractional digits of a value.
     pub(crate) fn scale(&self, point: u8) -> u8 {
-        let scales = self.examples.iter().map(|number| Digits::of(number, point).fraction);
-        scales.max().unwrap_or(0).min(DECIMAL_DIGITS) as u8
+        self.digits(point).map(|number| number.fraction).max().unwrap_or(0).min(DECIMAL_DIGITS)
+            as u8
     }
 
     /// Whether one scale holds all values within 38 digits.
     pub(crate) fn fit_decimals(&self, point: u8) -> bool {
-        let digits = self.examples.iter().map(|number| Digits::of(number, point));
-        let (whole, scale) = digits
+        let (whole, scale) = self
+            .digits(point)
             .fold((0, 0), |most, number| (number.whole.max(most.0), number.fraction.max(most.1)));
         whole + scale <= DECIMAL_DIGITS
     }
 
     /// Whether a value has more digits than a float holds of any number.
     pub(crate) fn has_long(&self, point: u8) -> bool {
-        self.examples
-            .iter()
-            .any(|number| Digits::of(number, point).significant > *FLOAT_DIGITS.start())
+        self.digits(point).any(|number| number.significant > *FLOAT_DIGITS.start())
     }
 
     /// Whether the values are written as results write numbers: with one scale, or else with a long fraction as a `numeric`.
     pub(crate) fn are_plain(&self) -> bool {
-        let digits = || self.examples.iter().map(|number| Digits::of(number, b'.'));
+        let digits = || self.digits(b'.');
         (BTreeSet::from_iter(digits().map(|number| number.fraction)).len() == 1
             || digits()
                 .any(|number| number.fraction > 0 && number.significant > *FLOAT_DIGITS.start()))
@@ -251,13 +253,12 @@ impl<'c> Numbers<'c> {
 
     /// Whether a value has an exponent, or looks like a printed float. The next one may have more digits.
     pub(crate) fn may_widen(&self, point: u8) -> bool {
-        let mut digits = self.examples.iter().map(|number| Digits::of(number, point));
-        digits.any(|number| number.has_exponent || number.is_computed())
+        self.digits(point).any(|number| number.has_exponent || number.is_computed())
     }
 
     /// The type that holds all values exactly; text if none does.
     pub(crate) fn ty(&self, point: u8) -> Type {
-        let digits = || self.examples.iter().map(|example| Digits::of(example, point));
+        let digits = || self.digits(point);
         let is_whole = self.scale(point) == 0 && !digits().any(|number| number.has_exponent);
         let fits_int = |number: &Vec<u8>| {
             let digits = number.iter().filter(|byte| byte.is_ascii_digit());

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use cortado_engine::columns::{Columns, Kind};
 use cortado_engine::{Layout, TableSchema, Type};
-use parquet::basic::LogicalType;
+use parquet::basic::{Compression, LogicalType};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::schema::types::SchemaDescriptor;
@@ -183,7 +183,7 @@ impl Rows {
             };
             let open = |origin: &Origin| -> Result<Box<dyn Column>, ParquetError> {
                 Ok(match origin {
-                    Origin::Constant(value) => values::constant(value.clone()),
+                    Origin::Constant(value) => Box::new(value.clone()),
                     Origin::Leaf { leaf, has_zone } => entries(*leaf, *has_zone)?,
                     Origin::Nested(field) => {
                         let leaves =
@@ -256,7 +256,7 @@ fn count_rows(metadata: &ParquetMetaData, bytes: u64) -> Result<u64, Unreadable>
 fn check_column(group: &RowGroupMetaData, leaf: usize) -> Result<(), Unreadable> {
     let column = group.column(leaf);
     let (name, packing) = (column.column_descr().name(), column.compression());
-    if !pages::is_known(packing) {
+    if packing == Compression::LZO {
         return Err(Unreadable(format!(
             "column '{name}' is packed with {packing}, which can't be read: write the file with snappy, \
              gzip, zstd, LZ4 or Brotli"
@@ -296,16 +296,13 @@ fn origins(
             Node::Leaf => {
                 let leaf = field.leaves.start;
                 values::check(&schema.column(leaf), wanted)?;
-                Origin::Leaf {
-                    leaf,
-                    has_zone: wanted.has_zone() && table.files.rules.checks_files(),
-                }
+                let has_zone = wanted.has_zone() && table.files.rules.checks_files();
+                Origin::Leaf { leaf, has_zone }
             }
             _ if wanted.ty.ty == Type::Text => {
-                field
-                    .leaves
-                    .clone()
-                    .try_for_each(|leaf| values::kind(&schema.column(leaf)).map(drop))?;
+                for leaf in field.leaves.clone() {
+                    values::kind(&schema.column(leaf))?;
+                }
                 Origin::Nested(field.clone())
             }
             _ => {

@@ -53,7 +53,6 @@ pub(super) struct Source {
 }
 
 /// What the bytes of a file are.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Kind {
     pub(super) is_in_zip: bool,
     /// The sheet, if it is a workbook.
@@ -78,10 +77,8 @@ impl Source {
                 Format::Ndjson => {
                     let mut source = Self::text(root, name, table)?;
                     let text = std::mem::replace(&mut source.reader, Box::new(io::empty()));
-                    (
-                        Self { plain: None, start: 0, ..source },
-                        Box::new(ndjson::Lines::new(text, name, table)),
-                    )
+                    let lines = ndjson::Lines::new(text, name, table);
+                    (Self { plain: None, start: 0, ..source }, Box::new(lines))
                 }
                 Format::Parquet => {
                     let (source, rows) =

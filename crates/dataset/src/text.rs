@@ -17,10 +17,8 @@ pub(super) fn decode(
     (&mut bytes).take("\u{feff}".len() as u64).read_to_end(&mut head)?;
     let (encoding, mark) = Encoding::for_bom(&head).unwrap_or((said, 0));
     let bytes = Cursor::new(head.split_off(mark)).chain(bytes);
-    Ok(match encoding == UTF_8 {
-        true => (Box::new(bytes), encoding, mark),
-        false => (transcoded(bytes, encoding), encoding, mark),
-    })
+    let text = if encoding == UTF_8 { Box::new(bytes) } else { transcoded(bytes, encoding) };
+    Ok((text, encoding, mark))
 }
 
 /// The number of line feeds in a text.
@@ -37,10 +35,8 @@ fn transcoded(bytes: impl Read + Send + 'static, encoding: &'static Encoding) ->
         // One read only: a pipe may have no more for a long time.
         let chunk = bytes.fill_buf()?;
         let is_last = chunk.is_empty();
-        text.resize(
-            decoder.max_utf8_buffer_length_without_replacement(chunk.len()).unwrap_or(0),
-            0,
-        );
+        let room = decoder.max_utf8_buffer_length_without_replacement(chunk.len());
+        text.resize(room.unwrap_or(0), 0);
         let (result, read, written) =
             decoder.decode_to_utf8_without_replacement(chunk, text, is_last);
         text.truncate(written);

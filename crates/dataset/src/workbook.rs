@@ -52,10 +52,8 @@ pub(super) fn values_in_text_cells(
     const BYTES: usize = 100;
     let mut workbook = Workbook::new(BufReader::new(file)).map_err(damaged)?;
     let sheet = sheet(&mut workbook, table.files.sheet.as_deref())?;
-    let (mut cells, mut found) = (
-        workbook.worksheet_cells_reader(&sheet).map_err(damaged)?,
-        BTreeMap::<_, BTreeSet<_>>::new(),
-    );
+    let mut cells = workbook.worksheet_cells_reader(&sheet).map_err(damaged)?;
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     while let Some(cell) = cells.next_cell().map_err(damaged)? {
         let text = match cell.get_value() {
             DataRef::SharedString(text) => text.as_bytes(),
@@ -120,11 +118,8 @@ fn sheet(workbook: &mut Workbook, said: Option<&str>) -> io::Result<String> {
             with_data.join(", "),
             toml::Value::from(first.as_str())
         ))),
-        only => only
-            .first()
-            .or(all.first())
-            .cloned()
-            .ok_or_else(|| invalid("the workbook has no sheet")),
+        [only] => Ok(only.clone()),
+        [] => all.first().cloned().ok_or_else(|| invalid("the workbook has no sheet")),
     }
 }
 
@@ -153,14 +148,8 @@ fn convert(
 ) -> io::Result<()> {
     let skip = table.files.skip.unwrap_or(0) as u32;
     let width = width(workbook, sheet, FIRST_ROWS + skip)?;
-    let mut rows = Rows {
-        out,
-        allowed,
-        dialect: table.files.dialect(),
-        width,
-        line: Vec::new(),
-        next: (0, 0),
-    };
+    let dialect = table.files.dialect();
+    let mut rows = Rows { out, allowed, dialect, width, line: Vec::new(), next: (0, 0) };
     // The plan's column that each column of the sheet holds, as far as its header has shown.
     let mut columns: Vec<Option<&ColumnSchema>> = vec![None; width as usize];
     // Types that were guessed from the cells must not change what the cells give.

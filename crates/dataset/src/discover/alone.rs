@@ -29,10 +29,8 @@ impl<'t> Alone<'t> {
             Numbers::of(column.values(), &self.reader, notation).filter(|own| !own.are_codes())
         };
         let numbers = Vec::from_iter(columns.iter().map(as_numbers));
-        let (judge, days) = (
-            Judge::new(self.table, &numbers),
-            times::evident_days(columns.iter().map(Column::values)),
-        );
+        let judge = Judge::new(self.table, &numbers);
+        let days = times::evident_days(columns.iter().map(Column::values));
         let reading = |(field, column): (usize, &Column)| {
             let (value, reading) = match &numbers[field] {
                 Some(own) => {

@@ -133,15 +133,13 @@ impl Column {
         Untyped { example, why, .. }: &Untyped,
         files: &[String],
     ) -> String {
-        let place =
-            self.place_of(example).filter(|_| !self.is_folder).and_then(|Place { file, line }| {
-                Some(format!(
-                    "{}{}: ",
-                    files.get(file)?,
-                    line.map(|line| format!(", line {line}")).unwrap_or_default()
-                ))
-            });
-        format!("{}column '{}' {why}", place.unwrap_or_default(), self.name)
+        let place = match self.place_of(example).filter(|_| !self.is_folder) {
+            Some(Place { file, line }) if let Some(file) = files.get(file) => {
+                line.map_or_else(|| format!("{file}: "), |line| format!("{file}, line {line}: "))
+            }
+            _ => String::new(),
+        };
+        format!("{place}column '{}' {why}", self.name)
     }
 
     /// Widens the declared type, so that it also holds the type of another file.
@@ -184,11 +182,10 @@ impl Columns {
 
     /// Adds a column, or its values to the one of the same name.
     pub(super) fn unite(&mut self, column: Column) {
-        let Some(known) = self.by_name.get(&column.name).map(|at| &mut self.all[*at]) else {
-            self.push(column);
-            return;
-        };
-        known.absorb(&column);
+        match self.named(&column.name) {
+            Some(known) => known.absorb(&column),
+            None => _ = self.push(column),
+        }
     }
 
     fn push(&mut self, column: Column) -> usize {
@@ -236,12 +233,9 @@ impl Columns {
             if seen.insert((key, value)) && folded(&text(key)).is_some() {
                 let count = self.all.len();
                 let column = self.place(&[text(key)])[0];
-                self.all[column].is_folder |= column == count;
-                self.all[column].add(
-                    text(value).as_bytes(),
-                    &[NULL_FOLDER.to_owned()],
-                    Place::default(),
-                );
+                let (is_new, column) = (column == count, &mut self.all[column]);
+                column.is_folder |= is_new;
+                column.add(text(value).as_bytes(), &[NULL_FOLDER.to_owned()], Place::default());
             }
         }
     }

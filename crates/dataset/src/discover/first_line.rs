@@ -140,11 +140,8 @@ fn judge(table: &TableSchema, sample: &Sample) -> Option<Verdict> {
         others.push(first.clone());
     }
     let of_field = |field: usize| {
-        judge_field(
-            field,
-            &first[field],
-            &Vec::from_iter(others.iter().map(|record| &*record[field])),
-        )
+        let below = Vec::from_iter(others.iter().map(|record| &*record[field]));
+        judge_field(field, &first[field], &below)
     };
     (0..first.len()).map(of_field).max()
 }

@@ -121,10 +121,8 @@ pub(super) fn types(
         let code = column.values().find(|value| digits.is_some() && is_code(value, b'.'));
         codes.extend(code.map(|code| (name.clone(), String::from_utf8_lossy(code).into_owned())));
         if code.is_some() && column.is_folder && column.values().all(is_counter) {
-            keys.insert(
-                "otherwise".to_owned(),
-                Choice::from(Type::Int).described(toml::Table::new()),
-            );
+            let as_number = Choice::from(Type::Int).described(toml::Table::new());
+            keys.insert("otherwise".to_owned(), as_number);
         }
         let is_rewritten = is_open && column.has_text_cells && choice.rewrites(column);
         let is_code_cell = is_rewritten && column.values().flatten().all(u8::is_ascii_digit);
@@ -153,10 +151,8 @@ pub(super) fn types(
 
 /// The key with the words that are null in a column, if it needs one.
 fn nulls(column: &Column, choice: &Choice, words: &mut Vec<String>) -> toml::Table {
-    let (name, mut nulls) = (
-        &column.name,
-        Vec::from_iter(column.markers.iter().copied().filter(|_| !choice.is_text())),
-    );
+    let name = &column.name;
+    let mut nulls = Vec::from_iter(column.markers.iter().copied().filter(|_| !choice.is_text()));
     words.extend(nulls.iter().map(|null| format!("{null} in '{name}' is null")));
     if column.may_have_nan && column.declared == Some(Type::Float) && choice.is_number {
         words.push(format!("NaN in '{name}' is null"));

@@ -97,9 +97,7 @@ impl<'de> Visitor<'de> for Object<'_> {
         while let Some(column) = map.next_key_seed(Key(self.0))? {
             match column {
                 Some(column) => values[column] = Some(map.next_value()?),
-                None => {
-                    map.next_value::<IgnoredAny>()?;
-                }
+                None => _ = map.next_value::<IgnoredAny>()?,
             }
         }
         Ok(values)

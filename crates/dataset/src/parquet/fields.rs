@@ -100,11 +100,8 @@ impl Builder {
             Repetition::OPTIONAL => self.content(ty, (present + 1, depth)),
             Repetition::REPEATED => {
                 let item = self.content(ty, (present + 1, depth + 1));
-                Field {
-                    present,
-                    leaves: item.leaves.clone(),
-                    node: Node::List(item.into(), depth + 1),
-                }
+                let leaves = item.leaves.clone();
+                Field { present, leaves, node: Node::List(item.into(), depth + 1) }
             }
         }
     }
@@ -145,12 +142,8 @@ impl Builder {
             }
             members => members,
         };
-        Node::Struct(
-            members
-                .iter()
-                .map(|member| (member.name().to_owned(), self.field(member, levels)))
-                .collect(),
-        )
+        let members = members.iter().map(|own| (own.name().to_owned(), self.field(own, levels)));
+        Node::Struct(members.collect())
     }
 }
 

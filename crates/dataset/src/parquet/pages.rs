@@ -22,11 +22,6 @@ const PAGE_BYTES: usize = 256 << 20;
 /// How a frame of LZ4 starts.
 const LZ4_FRAME: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 
-/// Whether pages that are packed like this can be read.
-pub(super) fn is_known(packing: Compression) -> bool {
-    packing != Compression::LZO
-}
-
 /// The pages of a column in a row group.
 pub(super) fn open(
     file: &Arc<File>,

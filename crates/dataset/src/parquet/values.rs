@@ -7,7 +7,7 @@ use cortado_engine::{ColumnSchema, Type as Wanted, write_date, write_decimal, wr
 use cortado_protocol::limits::RECORD_BYTES;
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit, Type};
 use parquet::column::page::PageReader;
-use parquet::column::reader::{ColumnReaderImpl, get_column_reader, get_typed_column_reader};
+use parquet::column::reader::ColumnReaderImpl;
 use parquet::data_type::{
     AsBytes, BoolType, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType,
     Int32Type, Int64Type, Int96, Int96Type,
@@ -273,10 +273,6 @@ impl<T: DataType, A: Fn(&[T::T], &mut Values<'_>) + Send> Entries for Typed<T, A
 }
 
 /// A column that has the same value in each row.
-pub(super) fn constant(value: Option<String>) -> Box<dyn Column> {
-    Box::new(value)
-}
-
 impl Column for Option<String> {
     fn weight(&self) -> usize {
         Kind::Text.weight() + self.as_deref().map_or(0, str::len)
@@ -304,20 +300,10 @@ impl Leaf {
         weight: Option<usize>,
         append: impl Fn(&[T::T], &mut Values<'_>) + Send + 'static,
     ) -> Box<dyn Entries> {
-        let (present, (levels, repeats, values)) =
-            (self.column.max_def_level(), Default::default());
-        let reader = get_typed_column_reader::<T>(get_column_reader(self.column, self.pages));
-        Box::new(Typed {
-            reader,
-            present,
-            levels,
-            repeats,
-            values,
-            row: 0,
-            value: 0,
-            weight,
-            append,
-        })
+        let present = self.column.max_def_level();
+        let reader = ColumnReaderImpl::<T>::new(self.column, self.pages);
+        let (levels, repeats, values, row, value) = Default::default();
+        Box::new(Typed { reader, present, levels, repeats, values, row, value, weight, append })
     }
 
     fn numbers<T: DataType>(

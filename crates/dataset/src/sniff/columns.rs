@@ -46,11 +46,8 @@ fn renamed(table: &TableSchema, column: usize, files: &[Scanned]) -> Option<Doub
         files.iter().find_map(|file| Some((file.layout.header(), field_in(file)?)))?;
     let mut lacking = files.iter().filter(|file| file.layout.absent().any(|other| other == column));
     let (file, other) = lacking.find_map(|file| {
-        let other = file
-            .layout
-            .header()
-            .get(field)
-            .filter(|other| !usual.contains(other) && *other != ROW_END)?;
+        let is_new = |other: &&String| !usual.contains(other) && *other != ROW_END;
+        let other = file.layout.header().get(field).filter(is_new)?;
         Some((&file.spec.name, other))
     })?;
     let name = &table.columns[column].name;

@@ -39,10 +39,8 @@ pub(super) fn find(
         quotes::find(table, samples, found);
     }
     if !samples.iter().all(|sample| sample.is_sheet) || samples.is_empty() {
-        found.words.push(format!(
-            "fields end with {}",
-            shown(char::from(table.files.dialect().delimiter))
-        ));
+        let delimiter = shown(char::from(table.files.dialect().delimiter));
+        found.words.push(format!("fields end with {delimiter}"));
     }
     let has_ends = |sample: &Sample| {
         sample

@@ -99,10 +99,8 @@ impl Sample {
         // A long header without an end in the sample tells nothing.
         let found = prologue::read((&self.text, self.whole), &self.name, table).ok()??;
         let rest = &self.text[found.bytes..];
-        Some((
-            table.bind_file(&self.name, &found.header((&self.text, self.whole), table)).ok()?,
-            rest,
-        ))
+        let header = found.header((&self.text, self.whole), table);
+        Some((table.bind_file(&self.name, &header).ok()?, rest))
     }
 
     /// The same, with the records of that text.

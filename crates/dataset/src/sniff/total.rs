@@ -71,11 +71,8 @@ impl<'s> Rows<'s> {
             let spelling = column.spelling(&table.files);
             let number = |row: &Record<'_>| {
                 let text = without_unit(row.get(field)?.as_ref().into(), column, table);
-                Some(column.approximate(column.number(
-                    &text,
-                    spelling.decimal,
-                    spelling.thousands,
-                )?))
+                let number = column.number(&text, spelling.decimal, spelling.thousands)?;
+                Some(column.approximate(number))
             };
             (field, all.iter().map(number).collect())
         });

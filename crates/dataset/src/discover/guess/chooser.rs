@@ -75,10 +75,8 @@ impl Chooser<'_> {
             let mut units = Vec::from_iter(numbers.units.iter().map(|unit| format!("in {unit}")));
             units.extend((units.len() == 1).then(|| "without a unit".to_owned()));
             let example = numbers.units.last().map_or("", String::as_str).as_bytes();
-            return Err(Untyped::new(
-                example,
-                format!("has numbers {}, which do not add up", units.join(" and ")),
-            ));
+            let why = format!("has numbers {}, which do not add up", units.join(" and "));
+            return Err(Untyped::new(example, why));
         }
         if let Some(value) = numbers.may_be_code() {
             let shown = String::from_utf8_lossy(value);
@@ -113,11 +111,8 @@ impl Chooser<'_> {
         } else if column.values().all(times::is_time) {
             self.is_in_doubt = true;
             if let Some(all) = times::find_mixed(column.values()) {
-                let ty = if all.iter().all(|spelling| spelling.ty == Type::Date) {
-                    Type::Date
-                } else {
-                    kind_of_times(column)
-                };
+                let are_dates = all.iter().all(|spelling| spelling.ty == Type::Date);
+                let ty = if are_dates { Type::Date } else { kind_of_times(column) };
                 let formats =
                     Vec::from_iter(all.iter().filter_map(|spelling| spelling.format.clone()));
                 return Ok(Choice { format: Some(formats.into()), ..ty.into() });

@@ -44,10 +44,8 @@ impl Reasons<'_> {
         };
         let example = column.values().zip(&numbers).find(|(_, number)| is_amount(number))?.0;
         Numbers::of(numbers.into_iter(), self.reader, (None, self.spellings))?;
-        let (shown, whole) = (
-            String::from_utf8_lossy(example),
-            Numbers::of(column.values(), self.reader, (None, self.spellings)),
-        );
+        let shown = String::from_utf8_lossy(example);
+        let whole = Numbers::of(column.values(), self.reader, (None, self.spellings));
         let why = format!("has amounts such as {shown} that are not taken for numbers");
         Some(match whole {
             Some(numbers) => self.may_be_numbers(name, &numbers, example, &why),
@@ -64,13 +62,9 @@ impl Reasons<'_> {
         why: &str,
     ) -> Untyped {
         let is_plain = all.mean_what_a_cast_reads(self.spellings);
-        Untyped {
-            about: if is_plain { Doubted::Strings } else { Doubted::Column },
-            ..Untyped::new(
-                example,
-                format!("{why}; --types '{name}=decimal' reads them as numbers"),
-            )
-        }
+        let about = if is_plain { Doubted::Strings } else { Doubted::Column };
+        let why = format!("{why}; --types '{name}=decimal' reads them as numbers");
+        Untyped { about, ..Untyped::new(example, why) }
     }
 
     /// The reason, if only a few words or other notations keep a column from having numbers or times.
@@ -137,12 +131,10 @@ pub(super) fn two_orders(column: &Column, value: &[u8], both: [&times::Spelling;
         format!("--types '{}={}({format})'", column.name, spelling.ty)
     });
     let shown = String::from_utf8_lossy(value);
-    Untyped::new(
-        value,
-        format!(
-            "has {shown}, whose parts can be read in more than one order; say {one} or {other}"
-        ),
-    )
+    let why = format!(
+        "has {shown}, whose parts can be read in more than one order; say {one} or {other}"
+    );
+    Untyped::new(value, why)
 }
 
 /// Why the integers of a column are not taken as they are, if they count units of time.
@@ -164,20 +156,14 @@ pub(super) fn durations(column: &Column, is_given: bool) -> Option<Untyped> {
 
 /// The reason, if each value is a number, and no notation reads them all.
 fn two_notations(numbers: &Numbers<'_>) -> Option<Untyped> {
-    let with = |mark| {
-        numbers
-            .examples
-            .iter()
-            .find(|example| example.iter().rfind(|byte| b".,".contains(byte)) == Some(&mark))
-    };
+    let last_mark = |number: &[u8]| number.iter().copied().rfind(|byte| b".,".contains(byte));
+    let with = |mark| numbers.examples.iter().find(|number| last_mark(number) == Some(mark));
     let (point, comma) = (with(b'.')?, with(b',')?);
     let [one, other] = [point, comma].map(|value| String::from_utf8_lossy(value));
-    Some(Untyped::new(
-        comma,
-        format!(
-            "has numbers in two notations, such as {one} and {other}; correct them in the file"
-        ),
-    ))
+    let why = format!(
+        "has numbers in two notations, such as {one} and {other}; correct them in the file"
+    );
+    Some(Untyped::new(comma, why))
 }
 
 /// Says how some words become null. Empty fields stay null with it.
