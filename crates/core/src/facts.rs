@@ -20,7 +20,7 @@ use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::table::LoadId;
 use cortado_protocol::topology::{MemberMap, Zones};
-use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, SlotSet};
 
 use crate::cluster::absence::Absence;
 use crate::cluster::agreement::Agreement;
@@ -117,8 +117,7 @@ impl Facts {
     pub(crate) fn set_members(&mut self, members: Members) -> Members {
         self.placements.get_mut().clear();
         let told = &self.told;
-        let counts = |by: &NodeId| told.live.binary_search(by).is_ok();
-        let half = told.unreached.iter().filter(|(_, by)| by.iter().any(counts));
+        let half = told.unreached.iter().filter(|(_, by)| by.iter().any(|by| told.is_live(*by)));
         self.half_reached = half.map(|(node, _)| *node).collect();
         std::mem::replace(&mut self.members, members)
     }
@@ -259,9 +258,7 @@ impl Facts {
 
     /// Whether a load is done, and no table has its rows as far as this node knows.
     pub(crate) fn is_uncommitted(&self, job: JobId) -> bool {
-        self.is_catalogued(job)
-            && self.jobs.get(job).is_some_and(JobLog::is_done)
-            && !self.has_applied(&Change::Commit(job))
+        self.is_catalogued(job) && self.jobs.is_done(job) && !self.has_applied(&Change::Commit(job))
     }
 
     /// Whether a part is in no table, and never will be.
@@ -318,21 +315,16 @@ impl Facts {
     ) -> Vec<Located> {
         let mut all = Vec::new();
         for (edge, coverage) in batches {
-            let (edge, coverage) = (*edge, coverage.clone());
-            let wanted = EdgeCoverage { edge, slots, coverage };
-            if let Some(held) = self.ledger.edge(job, edge) {
-                let key = |number| EntryKey { job, edge, number };
-                let records = held.wanted(&wanted);
-                all.extend(records.map(|(number, record, slots)| (key(number), record, slots)));
-            }
+            let wanted = EdgeCoverage { edge: *edge, slots, coverage: coverage.clone() };
+            all.append(&mut self.ledger.located(job, &wanted));
         }
         all
     }
 
     /// An entry of an edge that has a delta for the meta slot, if it is durable here.
     pub fn located_at(&self, job: JobId, edge: Edge, number: u64) -> Option<Located> {
-        let batch = (edge, Coverage::range(number, number.saturating_add(1)));
-        self.located(job, [&batch].into_iter(), SlotSet::META).pop()
+        let coverage = Coverage::range(number, number.saturating_add(1));
+        self.ledger.located(job, &EdgeCoverage { edge, slots: SlotSet::META, coverage }).pop()
     }
 
     /// The batches of an edge that are here, for a client that resumes.
@@ -363,7 +355,7 @@ impl Facts {
 
     /// Which batches of a publisher count, if it was sealed.
     pub fn seal(&self, job: JobId, edge: Edge) -> Option<&Seal> {
-        self.jobs.get(job)?.stream().seals.get(&edge)
+        self.jobs.stream(job).seals.get(&edge)
     }
 
     /// Removes the batches of an edge that a seal has declared void.
@@ -406,7 +398,7 @@ impl Facts {
 
     /// Whether the job's specification is known.
     pub(crate) fn knows(&self, job: JobId) -> bool {
-        self.jobs.get(job).is_some_and(|log| log.brief.is_some())
+        self.jobs.brief(job).is_some()
     }
 
     /// The job's plan, once its specification is known and until it is done.

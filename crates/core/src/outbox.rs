@@ -94,33 +94,20 @@ impl Outbox {
         self.send_with(node, PeerMessage::Answer { id, response: Box::new(response) }, tail);
     }
 
+    /// Answers such a request with an error.
+    pub(crate) fn refuse(&mut self, origin: Origin, error: ClientError) {
+        self.answer(origin, ClientResponse::Error(error), Bytes::new());
+    }
+
     pub(crate) fn answer_batch(&mut self, batch: &Batch, outcome: BatchOutcome) {
         let reply = BatchReply { table: batch.header.table, number: batch.header.number, outcome };
         self.effect(Effect::BatchReply(batch.ticket, reply));
     }
 
-    /// Sends clients the outcome of their batch.
-    pub(crate) fn settle_batches(
-        &mut self,
-        key: EntryKey,
-        tickets: &[u64],
-        outcome: &BatchOutcome,
-    ) {
-        for ticket in tickets {
-            let outcome = outcome.clone();
-            let table = key.edge.as_table().unwrap_or_default() as u16;
-            let reply = BatchReply { table, number: key.number, outcome };
-            self.effect(Effect::BatchReply(*ticket, reply));
-        }
-    }
-
-    /// Answers clients that their batch is refused, or has to be sent again later.
-    pub(crate) fn refuse_batches(&mut self, key: EntryKey, tickets: &[u64], error: &ClientError) {
-        let outcome = match error.kind {
-            ErrorKind::Unavailable => BatchOutcome::Retry { reason: error.message.clone() },
-            _ => BatchOutcome::Refused(error.clone()),
-        };
-        self.settle_batches(key, tickets, &outcome);
+    /// The same for a batch of which only the key and the ticket are left.
+    pub(crate) fn settle_batch(&mut self, key: EntryKey, ticket: u64, outcome: BatchOutcome) {
+        let table = key.edge.as_table().unwrap_or_default() as u16;
+        self.effect(Effect::BatchReply(ticket, BatchReply { table, number: key.number, outcome }));
     }
 
     /// Runs a task.
@@ -148,5 +135,13 @@ impl Outbox {
     #[expect(clippy::should_implement_trait, reason = "requests are added between the calls")]
     pub fn next(&mut self) -> Option<Out> {
         self.items.pop_front()
+    }
+}
+
+/// What an error means for a batch: it is refused, or has to be sent again later.
+pub(crate) fn outcome_of(error: ClientError) -> BatchOutcome {
+    match error.kind {
+        ErrorKind::Unavailable => BatchOutcome::Retry { reason: error.message },
+        _ => BatchOutcome::Refused(error),
     }
 }

@@ -4,16 +4,16 @@
 //! The job log of a new coordinator, or of one that stood still, may be incomplete: before such a
 //! coordinator answers, it asks all members (`catch_up`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cortado_catalog::Change;
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobEntry, JobState};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::{EntryKey, JobId};
+use cortado_protocol::{EntryKey, JobId, NodeId};
 
 use crate::facts::Facts;
 use crate::jobs::log::dropped;
@@ -26,7 +26,6 @@ pub(crate) mod kept;
 pub(crate) mod loads;
 mod reply;
 mod requests;
-mod search;
 mod status;
 mod submit;
 mod unplanned;
@@ -36,7 +35,6 @@ pub(crate) use reply::{answer, on_chunk, on_rejects, on_rows, on_spec, on_stream
 pub(crate) use status::coverage;
 pub(crate) use status::of as status_of;
 
-use search::Search;
 use unplanned::Unplanned;
 
 /// Longest time a client may wait for news.
@@ -45,17 +43,34 @@ const LONGEST_WAIT: Duration = Duration::from_secs(5);
 /// How long the end of a load is held back for its commit. A client pauses after any other answer.
 const COMMIT_WAIT: Duration = Duration::from_secs(1);
 
+/// After this error, the entry node of a client asks the job's new coordinator.
+const MOVING: &str = "the job's coordinator is moving";
+
 /// The clients that wait for one job.
 #[derive(Default)]
 struct Clients {
     /// They wait for news until this time.
     waiting: Vec<(Origin, Duration)>,
-    /// They wait for an entry of the job log to be durable.
-    entries: BTreeMap<u64, Vec<Origin>>,
+    /// They wait for the entry of the job log with this number to be durable. Ordered by number.
+    entries: Vec<(u64, Origin)>,
     /// They wait for the job to be deleted.
     deletions: Vec<Origin>,
     /// Every reachable member was asked for the job's log since this node became the coordinator.
     fresh: bool,
+}
+
+/// A [`catch_up`] in progress.
+#[derive(Default)]
+struct Search {
+    round: u64,
+    asked: BTreeSet<NodeId>,
+    open: BTreeSet<NodeId>,
+    /// A member did not answer.
+    silent: bool,
+    /// A member has something of the job.
+    is_known: bool,
+    until: Duration,
+    parked: Vec<(Origin, Asked)>,
 }
 
 /// The requests that wait at this coordinator, from clients of any node.
@@ -87,11 +102,7 @@ impl JobRequest {
 pub(crate) enum Next {
     Nothing,
     /// Write this entry to the job's log, and let the client wait for it.
-    Record {
-        job: JobId,
-        entry: Box<JobEntry>,
-        client: Option<Origin>,
-    },
+    Record(Origin, JobId, Box<JobEntry>),
     /// Begin to coordinate the job, if this node does not do so yet: a client waits for it.
     Coordinate(JobId),
     /// Change the catalog, and then go on with this request.
@@ -105,26 +116,11 @@ pub(crate) enum Next {
     /// Send this client the job's profile.
     Profile(JobId, Origin),
     /// Handle a request about a stream.
-    Stream {
-        origin: Origin,
-        job: JobId,
-        caller: Caller,
-        request: Box<StreamRequest>,
-    },
+    Stream(Origin, JobId, Caller, Box<StreamRequest>),
     /// Hand over and leave; answer the client once that has begun.
     Drain(Origin),
     /// All members were asked: handle these requests now.
-    CaughtUp {
-        job: JobId,
-        requests: Vec<(Origin, Asked)>,
-    },
-}
-
-impl Next {
-    /// Writes an entry for which a client waits.
-    pub(crate) fn record(client: Origin, job: JobId, entry: JobEntry) -> Self {
-        Self::Record { job, entry: Box::new(entry), client: Some(client) }
-    }
+    CaughtUp(JobId, Vec<(Origin, Asked)>),
 }
 
 impl Answers {
@@ -134,19 +130,14 @@ impl Answers {
 
     /// Whether a client waits for the job.
     pub(crate) fn waits(&self, job: JobId) -> bool {
-        let waits = |clients: &Clients| {
-            !(clients.waiting.is_empty()
-                && clients.entries.is_empty()
-                && clients.deletions.is_empty())
-        };
-        self.clients.get(&job).is_some_and(waits)
+        self.clients.get(&job).is_some_and(|clients| clients.all().next().is_some())
     }
 
     /// Lets a client wait until the entry of the job log with this number is durable.
     pub(crate) fn wait_for_entry(&mut self, origin: Origin, job: JobId, number: u64) {
         let clients = self.clients.entry(job).or_default();
         clients.fresh |= number == JobEntry::SPEC;
-        clients.wait_for_entry(number, [origin]);
+        clients.wait_for_entry(number, origin);
     }
 
     /// Lets a client wait for the deletion of a job that no table has.
@@ -162,7 +153,7 @@ impl Answers {
     pub(crate) fn submitted(&self) -> impl Iterator<Item = JobId> {
         self.clients
             .iter()
-            .filter(|(_, clients)| clients.entries.contains_key(&JobEntry::SPEC))
+            .filter(|(_, clients)| clients.entries.iter().any(|(at, _)| *at == JobEntry::SPEC))
             .map(|(job, _)| *job)
     }
 
@@ -180,7 +171,7 @@ impl Answers {
     pub(crate) fn forget(&mut self, out: &mut Outbox, job: JobId, reason: Reason) -> Vec<Origin> {
         let Some(mut clients) = self.clients.remove(&job) else { return Vec::new() };
         let deletions = std::mem::take(&mut clients.deletions);
-        clients.answer_all(out, &ClientResponse::Error(dropped(job, reason)));
+        clients.all().for_each(|origin| out.refuse(origin, dropped(job, reason)));
         deletions
     }
 
@@ -189,7 +180,7 @@ impl Answers {
         let Some(clients) = self.clients.get_mut(&job) else { return };
         for origin in std::mem::take(&mut clients.deletions) {
             let message = "too few members have agreed that the job can be deleted";
-            answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+            out.refuse(origin, ClientError::unavailable(message));
         }
     }
 
@@ -197,8 +188,7 @@ impl Answers {
     /// node.
     pub(crate) fn resigned(&mut self, out: &mut Outbox, job: JobId) {
         if let Some(clients) = self.clients.remove(&job) {
-            let message = "the job's coordinator is moving";
-            clients.answer_all(out, &ClientResponse::error(ErrorKind::Unavailable, message));
+            clients.all().for_each(|origin| out.refuse(origin, ClientError::unavailable(MOVING)));
         }
     }
 
@@ -215,7 +205,9 @@ impl Answers {
         if closing && key.number == JobEntry::Cancel.number() {
             // The manifest that is being written wins over a cancellation, so the client waits for
             // it.
-            clients.wait_for_entry(JobEntry::MANIFEST, waiting);
+            waiting
+                .into_iter()
+                .for_each(|origin| clients.wait_for_entry(JobEntry::MANIFEST, origin));
         } else if facts.is_uncommitted(key.job) {
             let until = facts.now + COMMIT_WAIT;
             clients.waiting.extend(waiting.into_iter().map(|origin| (origin, until)));
@@ -229,7 +221,7 @@ impl Answers {
     pub(crate) fn entry_failed(&mut self, out: &mut Outbox, key: EntryKey, error: &ClientError) {
         let Some(clients) = self.clients.get_mut(&key.job) else { return };
         for origin in clients.take_waiting(key.number) {
-            answer(out, origin, ClientResponse::Error(error.clone()));
+            out.refuse(origin, error.clone());
         }
     }
 
@@ -253,32 +245,19 @@ impl Answers {
         }
     }
 
-    /// Sends the job's status to the clients that wait for news.
-    pub(crate) fn news(
+    /// Sends the job's status to the clients whose wait for news ends by this time.
+    pub(crate) fn end_waits(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         progress: ProgressOf<'_>,
         job: JobId,
+        by: Duration,
     ) {
         let Some(clients) = self.clients.get_mut(&job) else { return };
-        let waiting = std::mem::take(&mut clients.waiting);
-        let waiting = waiting.into_iter().map(|(origin, _)| origin).collect();
-        self.tell(facts, out, progress, job, waiting);
-    }
-
-    /// Sends the job's status to the clients whose wait is over.
-    pub(crate) fn overdue(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        progress: ProgressOf<'_>,
-        job: JobId,
-    ) {
-        let Some(clients) = self.clients.get_mut(&job) else { return };
-        let overdue = clients.waiting.extract_if(.., |(_, until)| *until <= facts.now);
-        let overdue = overdue.map(|(origin, _)| origin).collect();
-        self.tell(facts, out, progress, job, overdue);
+        let over = clients.waiting.extract_if(.., |(_, until)| *until <= by);
+        let over = over.map(|(origin, _)| origin).collect();
+        self.tell(facts, out, progress, job, over);
     }
 
     /// Sends the job's status to these clients.
@@ -308,26 +287,23 @@ fn respond(out: &mut Outbox, origin: Origin, response: ClientResponse) -> Next {
 }
 
 impl Clients {
-    fn answer_all(self, out: &mut Outbox, response: &ClientResponse) {
-        let waiting = self.waiting.into_iter().map(|(origin, _)| origin);
-        for origin in waiting.chain(self.entries.into_values().flatten()).chain(self.deletions) {
-            answer(out, origin, response.clone());
-        }
+    fn all(&self) -> impl Iterator<Item = Origin> {
+        let waiting = self.waiting.iter().map(|(origin, _)| origin);
+        waiting.chain(self.entries.iter().map(|(_, origin)| origin)).chain(&self.deletions).copied()
     }
 
-    /// Lets these clients wait until this entry of the job log is durable.
-    fn wait_for_entry(&mut self, number: u64, origins: impl IntoIterator<Item = Origin>) {
-        let mut origins = origins.into_iter().peekable();
-        if origins.peek().is_some() {
-            self.entries.entry(number).or_default().extend(origins);
-        }
+    fn wait_for_entry(&mut self, number: u64, origin: Origin) {
+        let at = self.entries.partition_point(|(other, _)| *other <= number);
+        self.entries.insert(at, (number, origin));
     }
 
     /// Takes the clients that wait for an entry. A failure also ends the wait for the manifest.
     fn take_waiting(&mut self, number: u64) -> Vec<Origin> {
-        let numbers =
-            [number].into_iter().chain(JobEntry::is_outcome(number).then_some(JobEntry::MANIFEST));
-        numbers.filter_map(|number| self.entries.remove(&number)).flatten().collect()
+        let mut taken = Vec::from_iter(self.entries.extract_if(.., |(at, _)| *at == number));
+        if JobEntry::is_outcome(number) {
+            taken.extend(self.entries.extract_if(.., |(at, _)| *at == JobEntry::MANIFEST));
+        }
+        taken.into_iter().map(|(_, origin)| origin).collect()
     }
 }
 

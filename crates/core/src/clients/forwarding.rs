@@ -31,13 +31,14 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const ALONE_FOR: Duration = Duration::from_millis(500);
 /// Pause after the answer `Unavailable`.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
 /// A client's request in progress.
 struct Question {
     ticket: u64,
     asked: Asked,
     target: Option<NodeId>,
+    /// When it is sent again: after the answer `Unavailable`, or because the target has not answered.
     ask_at: Duration,
-    lost_at: Duration,
     until: Duration,
     last_error: Option<ClientError>,
 }
@@ -50,8 +51,7 @@ impl Question {
             return Some("the job's coordinator does not reach this node".to_owned());
         }
         // This node took the role because it lost the others, and can store nothing.
-        let asked_at =
-            self.lost_at.saturating_sub(ANSWER_WITHIN + wanted_wait(&self.asked.request));
+        let asked_at = self.ask_at.saturating_sub(ANSWER_WITHIN + wanted_wait(&self.asked.request));
         let alone = target == facts.config.node && facts.sees_few();
         let waits = alone && facts.now >= asked_at + ALONE_FOR;
         facts.replicas_suffice().err().filter(|_| waits).map(|why| why.to_string())
@@ -102,10 +102,9 @@ impl Forwarding {
     ) -> u64 {
         let id = out.fresh_id();
         let until = facts.now + PATIENCE + wanted_wait(&asked.request);
-        let (ask_at, lost_at) = (facts.now, facts.now + ANSWER_WITHIN);
-        let (target, last_error) = (Some(facts.config.node), None);
-        let question = Question { ticket, asked, target, ask_at, lost_at, until, last_error };
-        self.questions.insert(id, question);
+        let (target, ask_at) = (Some(facts.config.node), facts.now + ANSWER_WITHIN);
+        self.questions
+            .insert(id, Question { ticket, asked, target, ask_at, until, last_error: None });
         id
     }
 
@@ -130,7 +129,7 @@ impl Forwarding {
             (_, None) => facts.config.node,
         };
         question.target = Some(target);
-        question.lost_at = facts.now + ANSWER_WITHIN + wanted_wait(&request);
+        question.ask_at = facts.now + ANSWER_WITHIN + wanted_wait(&request);
         out.send(target, PeerMessage::Ask { id, caller, request: Box::new(request) });
     }
 
@@ -207,9 +206,7 @@ impl Forwarding {
                 let lost = || ClientError::unavailable(why);
                 let last = question.last_error.take().unwrap_or_else(lost);
                 self.settle(out, id, ClientResponse::Error(last), Bytes::new());
-            } else if (question.target.is_none() && now >= question.ask_at)
-                || (question.target.is_some() && now >= question.lost_at)
-            {
+            } else if now >= question.ask_at {
                 self.ask(facts, out, id);
             }
         }

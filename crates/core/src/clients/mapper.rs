@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{Budget, MapError, Mapped};
-use cortado_protocol::client::{BatchOutcome, ClientError, ErrorKind};
+use cortado_protocol::client::{BatchOutcome, ClientError};
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{BatchHeader, JobSpec};
@@ -30,7 +30,7 @@ use crate::jobs::log::{BoundPlan, SEALED, dropped};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Batch, Mapping, Purpose};
 use crate::jobs::task::Task;
-use crate::outbox::Outbox;
+use crate::outbox::{Outbox, outcome_of};
 use crate::storage::ledger::index::JobIndex;
 use crate::streams::log::Sets;
 
@@ -67,7 +67,8 @@ struct MapperJob {
     client: u64,
     known: Option<Known>,
     running: bool,
-    queued: Option<u32>,
+    /// Its place in the queue, while it waits there.
+    queued: u32,
     ended: Option<ClientError>,
     /// Whether the last batch had events.
     has_events: bool,
@@ -174,10 +175,7 @@ impl Mapper {
                 state.ended = Some(error);
                 state.known = None;
             }
-            Admission::Queued { position } => {
-                state.queued = Some(position);
-                state.running = false;
-            }
+            Admission::Queued { position } => (state.queued, state.running) = (position, false),
             Admission::Running | Admission::RunningUnder(_) => {}
             Admission::Stream(StreamAdmission { publishers, held, .. }) => {
                 if let Some(known) = &mut state.known {
@@ -208,27 +206,23 @@ impl Mapper {
             |head: &StreamHeader| asked.as_ref().is_none_or(|asked| asked.contains(&head.edge()));
         for (batch, since) in std::mem::take(&mut state.waiting) {
             let known = state.known.as_ref().filter(|_| state.running);
-            let outcome =
-                match (&state.ended, known.map(|known| (known, known.lacks(&batch.header)))) {
-                    (Some(error), _) => BatchOutcome::Refused(error.clone()),
-                    (None, Some((known, None))) => {
+            let retry = |reason| BatchOutcome::Retry { reason };
+            let outcome = match (&state.ended, known) {
+                (Some(error), _) => BatchOutcome::Refused(error.clone()),
+                (None, None) => retry(format!("the job is queued: place {}", state.queued)),
+                (None, Some(known)) => match known.lacks(&batch.header) {
+                    None => {
                         map(facts, out, known, batch);
                         continue;
                     }
                     // The batch came after the question.
-                    (None, Some(_)) if !batch.header.stream.as_ref().is_none_or(was_asked) => {
+                    Some(_) if !batch.header.stream.as_ref().is_none_or(was_asked) => {
                         state.waiting.push((batch, since));
                         continue;
                     }
-                    (None, Some((_, Some(lack)))) => {
-                        BatchOutcome::Retry { reason: lack.to_owned() }
-                    }
-                    (None, None) => {
-                        let reason =
-                            format!("the job is queued: place {}", state.queued.unwrap_or(0));
-                        BatchOutcome::Retry { reason }
-                    }
-                };
+                    Some(lack) => retry(lack.to_owned()),
+                },
+            };
             out.answer_batch(&batch, outcome);
         }
         if !state.waiting.is_empty() {
@@ -306,34 +300,29 @@ impl MapperJob {
             return false;
         }
         self.running = true;
-        self.queued = None;
+        self.queued = 0;
         true
     }
 
     /// What the waiting batches of a stream need and this node lacks.
     fn needs(&self) -> StreamNeeds {
-        let heads = self.waiting.iter().filter_map(|(batch, _)| batch.header.stream.as_ref());
-        let known = self.known.as_ref();
-        let sets = heads.clone().map(|head| head.schema_set);
-        let sets = sets.filter(|set| known.is_none_or(|known| !known.schemas.contains_key(set)));
-        let sets: BTreeSet<_> = sets.collect();
-        let publishers: BTreeSet<_> = heads.map(StreamHeader::edge).collect();
-        StreamNeeds {
-            sets: sets.into_iter().collect(),
-            publishers: publishers.into_iter().collect(),
+        let (mut sets, mut publishers) = (Vec::new(), BTreeSet::new());
+        for head in self.waiting.iter().filter_map(|(batch, _)| batch.header.stream.as_ref()) {
+            publishers.insert(head.edge());
+            if self.known.as_ref().is_none_or(|known| !known.schemas.contains_key(&head.schema_set))
+                && let Err(at) = sets.binary_search(&head.schema_set)
+            {
+                sets.insert(at, head.schema_set);
+            }
         }
+        StreamNeeds { sets, publishers: publishers.into_iter().collect() }
     }
 }
 
 impl Known {
     fn new(plan: Arc<BoundPlan>) -> Self {
-        Self {
-            plan,
-            schemas: BTreeMap::new(),
-            publishers: None,
-            held: None,
-            demand: Arc::default(),
-        }
+        let (schemas, publishers, held, demand) = Default::default();
+        Self { plan, schemas, publishers, held, demand }
     }
 
     /// Adds the sets that are new; returns false if tasks have to plan some first. Old ones make room; they are
@@ -389,11 +378,7 @@ fn map(facts: &Facts, out: &mut Outbox, known: &Known, batch: Batch) {
         None => caller.may_with(Right::Change, owner),
     };
     if let Err(refused) = allowed {
-        let outcome = match refused.kind {
-            ErrorKind::Unavailable => BatchOutcome::Retry { reason: refused.message },
-            _ => BatchOutcome::Refused(refused),
-        };
-        return out.answer_batch(&batch, outcome);
+        return out.answer_batch(&batch, outcome_of(refused));
     }
     if plan.stream.is_some() || header.stream.is_some() {
         return map_events(facts, out, known, batch);
@@ -491,7 +476,7 @@ fn mapping(plan: &BoundPlan, edge: Edge, batch: &Batch) -> Mapping {
 /// The job of a batch has ended before that was mapped. The client learns why when it sends the batch again.
 pub(crate) fn abandoned(out: &mut Outbox, Mapping { ticket, key, .. }: Mapping) {
     let outcome = BatchOutcome::Retry { reason: "the job seems to have ended".to_owned() };
-    out.settle_batches(key, &[ticket], &outcome);
+    out.settle_batch(key, ticket, outcome);
 }
 
 /// A batch was mapped: returns its entry, its client's ticket and the number of rejected rows.
@@ -505,8 +490,7 @@ pub(crate) fn mapped(
     let mapped = match mapped {
         Ok(mapped) => mapped,
         Err(error) => {
-            let error = ClientError::bad_input(error.to_string());
-            out.refuse_batches(key, &[ticket], &error);
+            out.settle_batch(key, ticket, outcome_of(ClientError::bad_input(error.to_string())));
             return None;
         }
     };

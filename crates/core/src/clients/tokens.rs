@@ -2,40 +2,27 @@
 
 use bytes::Bytes;
 use cortado_protocol::access::{Access, AccessRequest, Token};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Role;
 
-/// What a request has led to.
-pub(crate) enum Applied {
-    /// The client gets this answer at once, with this tail.
-    Answer(Box<ClientResponse>, Bytes),
-    /// The client waits until enough members have the list. If nothing has `changed`, it may have repeated
-    /// a request whose answer it did not receive.
-    Keep { changed: bool },
-}
-
-/// Applies a request to the list.
-pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
-    let refuse = |kind, message| {
-        Applied::Answer(Box::new(ClientResponse::error(kind, message)), Bytes::new())
-    };
+/// Applies a request to the list. Returns whether that has changed; if not, the client may have repeated a request whose
+/// answer it did not receive.
+pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Result<bool, ClientError> {
     let changed = match request {
-        AccessRequest::List => {
-            return list(access, frame::to_postcard(&(access.scopes(), access.expiries())));
-        }
+        AccessRequest::List => Ok(false),
         AccessRequest::AddExpiring(token, streams, keys, unix_ms) => {
             let id = token.id;
             let lasting = match keys {
                 Some(keys) => AccessRequest::AddWithScram(token, keys),
                 None => AccessRequest::AddPublisher(token, streams),
             };
-            let applied = apply(access, lasting);
-            if matches!(applied, Applied::Keep { changed: true }) {
+            let changed = apply(access, lasting)?;
+            if changed {
                 access.expire_at(id, unix_ms);
             }
-            return applied;
+            Ok(changed)
         }
         AccessRequest::AddPublisher(token, streams) if are_streams(&streams) => {
             access.add_publisher(token, streams)
@@ -47,26 +34,24 @@ pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Applied {
             let message = format!(
                 "a publisher's token names 1 to {most} streams of up to {NAME_BYTES} bytes"
             );
-            return refuse(ErrorKind::BadInput, message);
+            return Err(ClientError::bad_input(message));
         }
         AccessRequest::Add(token) => access.add(token),
         AccessRequest::AddWithScram(token, keys) => access.add_with_scram(token, keys),
         AccessRequest::RevokeToken(id) if !access.knows(id) => {
             let message = format!("there is no token {id:016x}; see `cortado tokens`");
-            return refuse(ErrorKind::NotFound, message);
+            return Err(ClientError::not_found(message));
         }
         AccessRequest::Revoke(id) | AccessRequest::RevokeToken(id) => access.revoke(id),
     };
-    match changed {
-        Ok(changed) => Applied::Keep { changed },
-        Err(full) => refuse(ErrorKind::BadInput, full.to_string()),
-    }
+    changed.map_err(|full| ClientError::bad_input(full.to_string()))
 }
 
-/// The tokens without their hashes.
-fn list(access: &Access, tail: Bytes) -> Applied {
+/// The tokens without their hashes, and the tail of that answer.
+pub(crate) fn list(access: &Access) -> (ClientResponse, Bytes) {
     let tokens = access.tokens().map(|token| Token { hash: [0; 32], ..token.clone() });
-    Applied::Answer(Box::new(ClientResponse::Access(tokens.collect())), tail)
+    let tail = frame::to_postcard(&(access.scopes(), access.expiries()));
+    (ClientResponse::Access(tokens.collect()), tail)
 }
 
 fn are_streams(names: &[String]) -> bool {

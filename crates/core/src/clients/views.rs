@@ -35,29 +35,22 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
             member.reason =
                 Some(format!("new, takes no roles until {needed} older members know it"));
         }
-        member.is_recovering = member.state == MemberState::Alive
-            && member.reason.is_none()
-            && !facts.vouches(member.id);
-        if member.is_recovering {
-            let awaited = if member.id == config.node { awaited } else { &away };
-            member.reason = Some(being_refilled(awaited));
+        if member.state != MemberState::Alive || member.reason.is_some() {
+            member.is_recovering = false;
+            continue;
         }
-        if member.state == MemberState::Alive && !facts.may_take_roles(member.id) {
-            member
-                .reason
-                .get_or_insert_with(|| "takes no roles until the catalog has let it in".to_owned());
-        }
-        if member.state == MemberState::Alive
-            && member.reason.is_none()
-            && let Some(lag) = facts.catalog.lag_of(member.id, facts.now)
-        {
-            (member.state, member.reason) = (MemberState::Ill, Some(lag.to_string()));
-        }
-        if member.state == MemberState::Alive && facts.peers.full.contains(&member.id) {
-            member
-                .reason
-                .get_or_insert_with(|| "its disk is full, and takes no new data".to_owned());
-        }
+        member.is_recovering = !facts.vouches(member.id);
+        member.reason = if member.is_recovering {
+            Some(being_refilled(if member.id == config.node { awaited } else { &away }))
+        } else if !facts.may_take_roles(member.id) {
+            Some("takes no roles until the catalog has let it in".to_owned())
+        } else if let Some(lag) = facts.catalog.lag_of(member.id, facts.now) {
+            member.state = MemberState::Ill;
+            Some(lag.to_string())
+        } else {
+            let is_full = facts.peers.full.contains(&member.id);
+            is_full.then(|| "its disk is full, and takes no new data".to_owned())
+        };
     }
     // The first members prove to each other that they have nothing. Until then none of them may fail.
     let is_forming = facts.recovering().next().is_some() && !facts.has_begun() && away.is_empty();

@@ -31,9 +31,8 @@ impl Absence {
         members: &Members,
         known: impl Iterator<Item = NodeId>,
     ) -> bool {
-        let is_live = |node: &NodeId| members.live.binary_search(node).is_ok();
         let away: Vec<_> =
-            known.filter(|node| !is_live(node) && !members.is_draining(*node)).collect();
+            known.filter(|node| !members.is_live(*node) && !members.is_draining(*node)).collect();
         self.since.retain(|node, _| away.contains(node));
         for node in away {
             self.since.entry(node).or_insert(now);

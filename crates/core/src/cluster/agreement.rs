@@ -42,31 +42,25 @@ impl Agreement {
     /// Finds the incompatible ones among these members, which answer.
     pub(crate) fn judge(&mut self, members: &[NodeId]) {
         let heard = || members.iter().filter_map(|node| Some((*node, self.terms.get(node)?)));
-        let mut votes: BTreeMap<(u8, u8), usize> = BTreeMap::new();
-        for (_, terms) in heard() {
-            *votes.entry((terms.copies.min_copies, terms.copies.replicas)).or_default() += 1;
-        }
-        // Of equal votes the last one wins, which has the most copies.
-        let copies = votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(copies, _)| copies);
-        let incompatibility =
-            |(node, terms): (NodeId, &Terms)| Some((node, Self::objection(terms, copies)?));
-        let incompatible: BTreeMap<_, _> = heard().filter_map(incompatibility).collect();
-        for (node, why) in
-            incompatible.iter().filter(|(node, _)| !self.incompatible.contains_key(node))
-        {
-            tracing::warn!(%node, "a member takes no roles: {why}");
+        let votes = Vec::from_iter(heard().map(|(_, terms)| terms.copies));
+        let count = |copies: &Copies| votes.iter().filter(|other| *other == copies).count();
+        // Of equal votes, those for the most copies win.
+        let common = votes.iter().max_by_key(|of| (count(of), of.min_copies, of.replicas));
+        let mut incompatible = BTreeMap::new();
+        for (node, terms) in heard() {
+            let Copies { replicas, min_copies } = terms.copies;
+            let Some(common) = common.filter(|common| **common != terms.copies) else { continue };
+            let (r, w) = (common.replicas, common.min_copies);
+            let why = format!(
+                "it has replicas = {replicas} and min_copies = {min_copies}, and the cluster {r} and {w}; \
+                 give all nodes the same"
+            );
+            if !self.incompatible.contains_key(&node) {
+                tracing::warn!(%node, "a member takes no roles: {why}");
+            }
+            incompatible.insert(node, why);
         }
         self.incompatible = incompatible;
-    }
-
-    /// Why a node with these terms is incompatible in a cluster with this W and R, and what to do.
-    fn objection(terms: &Terms, copies: Option<(u8, u8)>) -> Option<String> {
-        let Copies { replicas, min_copies } = terms.copies;
-        let (w, r) = copies.filter(|copies| *copies != (min_copies, replicas))?;
-        Some(format!(
-            "it has replicas = {replicas} and min_copies = {min_copies}, and the cluster {r} and {w}; \
-             give all nodes the same"
-        ))
     }
 
     /// Why a member takes no roles, if it is incompatible.

@@ -128,7 +128,7 @@ impl DiskStatuses {
     /// The peers that can't wait for this node's next message to hear its disk status. `losses` are those of [`Self::due`].
     pub(crate) fn urgent(&self, facts: &Facts, losses: impl Fn(NodeId) -> u64) -> Vec<NodeId> {
         let mut peers = Vec::from_iter(facts.others());
-        peers.sort_by_key(|peer| (!facts.peers.is_linked(*peer), *peer < facts.config.node));
+        peers.sort_unstable_by_key(|&to| (!facts.peers.is_linked(to), to < facts.config.node, to));
         let others = peers.split_off(peers.len().min(WITNESSES));
         peers.extend(others.into_iter().filter(|peer| self.told.get(peer) != Some(&losses(*peer))));
         peers

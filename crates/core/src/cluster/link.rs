@@ -19,7 +19,6 @@ use bytes::Bytes;
 use cortado_catalog::Checked;
 use cortado_protocol::limits::PEER_FRAME_BYTES;
 use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
-use cortado_protocol::stage::StageMessage;
 use cortado_protocol::{NodeId, frame};
 
 use crate::cluster::room::Room;
@@ -75,18 +74,6 @@ pub(crate) enum Overflow {
     WaitAlways,
     /// It is dropped.
     Drop,
-}
-
-impl Overflow {
-    pub(crate) fn of(message: &PeerMessage) -> Self {
-        match message {
-            PeerMessage::Store | PeerMessage::Moved => Self::Drop,
-            PeerMessage::Output { .. } | PeerMessage::Stage(_, StageMessage::Part { .. }) => {
-                Self::Wait
-            }
-            _ => Self::Queue,
-        }
-    }
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -212,10 +199,8 @@ impl Links {
         loop {
             let mut room = self.room_of_waiting(peer);
             let Some(link) = self.outbound.get_mut(&peer) else { return frames };
-            if !link.later.front().is_some_and(|(_, tail)| room.take(tail.len())) {
-                return frames;
-            }
-            let Some((message, tail)) = link.later.pop_front() else { return frames };
+            let fitting = link.later.pop_front_if(|(_, tail)| room.take(tail.len()));
+            let Some((message, tail)) = fitting else { return frames };
             link.later_bytes -= tail.len();
             match self.queue(peer, message, &tail) {
                 Pushed::Write(frame) => frames.push(frame),
@@ -310,26 +295,20 @@ fn queued(frame: &Bytes) -> Option<(PeerMessage, Bytes)> {
 
 impl Outbound {
     fn acked(&mut self, next: u64) {
-        while let Some((_, bytes)) = self.unacked.front().filter(|(seq, _)| *seq < next) {
+        while let Some((_, bytes)) = self.unacked.pop_front_if(|(seq, _)| *seq < next) {
             self.bytes -= bytes.len();
-            self.unacked.pop_front();
         }
     }
 
     /// Removes the message that the peer called misbehaviour at the same number twice, because the
     /// peer would do so again.
     fn take_refused(&mut self, expected: u64) -> Option<PeerMessage> {
-        if !std::mem::take(&mut self.refused) {
-            return None;
-        }
-        if self.refused_at.replace(expected) != Some(expected) {
+        if !std::mem::take(&mut self.refused) || self.refused_at.replace(expected) != Some(expected)
+        {
             return None;
         }
         self.refused_at = None;
-        if self.unacked.front().is_none_or(|(seq, _)| *seq != expected) {
-            return None;
-        }
-        let (_, bytes) = self.unacked.pop_front()?;
+        let (_, bytes) = self.unacked.pop_front_if(|(seq, _)| *seq == expected)?;
         self.bytes -= bytes.len();
         self.losses += 1;
         queued(&bytes).map(|(message, _)| message)

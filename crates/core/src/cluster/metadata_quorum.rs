@@ -45,6 +45,15 @@ impl PendingFact {
         };
         self.on_disk.iter().filter(holds).map(|(node, _)| *node).collect()
     }
+
+    fn answer(&self, out: &mut Outbox, response: &ClientResponse) {
+        for client in &self.clients {
+            match *client {
+                Waiting::Here(ticket) => out.reply(ticket, response.clone()),
+                Waiting::There(origin) => out.answer(origin, response.clone(), Bytes::new()),
+            }
+        }
+    }
 }
 
 /// The clients that wait until enough members have written a fact down.
@@ -74,45 +83,25 @@ impl MetadataQuorum {
     pub(crate) fn on_kept(&mut self, facts: &Facts, out: &mut Outbox, from: NodeId, number: u64) {
         let Some(pending) = self.facts.get_mut(&number) else { return };
         pending.on_disk.insert(from, facts.peers.log_of(from));
-        if facts.map.suffice_among(
-            facts.roster.size(),
-            pending.holders(facts),
-            facts.first_min_copies(),
-        ) {
-            self.answer(out, number, &ClientResponse::Accepted);
+        let holders = pending.holders(facts);
+        if facts.map.suffice_among(facts.roster.size(), holders, facts.first_min_copies()) {
+            pending.answer(out, &ClientResponse::Accepted);
+            self.facts.remove(&number);
         }
     }
 
     /// Answers clients that have waited for too long: they have to repeat the request.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
-        let late = |pending: &PendingFact| facts.now >= pending.since + PATIENCE;
-        let late = self.facts.iter().filter(|(_, pending)| late(pending));
-        let late: Vec<_> =
-            late.map(|(number, pending)| (*number, pending.holders(facts).len())).collect();
-        for (number, copies) in late {
-            let wanted = wanted(facts);
+        for (_, late) in self.facts.extract_if(.., |_, fact| facts.now >= fact.since + PATIENCE) {
+            let copies = late.holders(facts).len();
+            let wanted = facts.roster.size().min(facts.min_copies()).max(1);
             let message = format!(
                 "this holds, but only {copies} of {wanted} members that have to keep it have written it \
                  down: repeat the command, or it may be lost with a disk"
             );
-            self.answer(out, number, &ClientResponse::error(ErrorKind::Unavailable, message));
+            late.answer(out, &ClientResponse::error(ErrorKind::Unavailable, message));
         }
     }
-
-    fn answer(&mut self, out: &mut Outbox, number: u64, response: &ClientResponse) {
-        let Some(pending) = self.facts.remove(&number) else { return };
-        for client in pending.clients {
-            match client {
-                Waiting::Here(ticket) => out.reply(ticket, response.clone()),
-                Waiting::There(origin) => out.answer(origin, response.clone(), Bytes::new()),
-            }
-        }
-    }
-}
-
-/// Number of members that must have a fact on disk; all of them, if fewer are left.
-fn wanted(facts: &Facts) -> usize {
-    facts.roster.size().min(facts.min_copies()).max(1)
 }
 
 #[cfg(test)]

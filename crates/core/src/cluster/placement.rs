@@ -15,7 +15,7 @@ use cortado_protocol::{JobId, META_SLOT, NodeId, Slot, SlotSet};
 mod workers;
 
 /// The membership as the core needs it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
     /// Grows with each change.
     pub version: u64,
@@ -39,16 +39,7 @@ impl Members {
     /// A cluster of this node only.
     #[must_use]
     pub fn alone(me: NodeId) -> Self {
-        Self {
-            version: 0,
-            live: vec![me],
-            reachable: vec![me],
-            views: Vec::new(),
-            known: vec![me],
-            ill: Vec::new(),
-            unreached: BTreeMap::new(),
-            clocks: Clocks::default(),
-        }
+        Self { live: vec![me], reachable: vec![me], known: vec![me], ..Self::default() }
     }
 
     /// The members of a view.
@@ -98,9 +89,12 @@ impl Members {
     /// roles, so that it may never answer.
     #[must_use]
     pub fn is_lost(&self, node: NodeId) -> bool {
-        let is_ill =
-            self.ill.binary_search(&node).is_ok() && self.live.binary_search(&node).is_err();
-        is_ill || !self.is_reachable(node)
+        self.ill.binary_search(&node).is_ok() && !self.is_live(node) || !self.is_reachable(node)
+    }
+
+    /// Whether the member takes roles.
+    pub(crate) fn is_live(&self, node: NodeId) -> bool {
+        self.live.binary_search(&node).is_ok()
     }
 
     /// Whether messages can be sent to the member.

@@ -45,7 +45,7 @@ struct Round {
     number: u64,
     /// In the second step: the members that have ended the first.
     voided: Option<BTreeSet<NodeId>>,
-    asked_at: BTreeMap<NodeId, Duration>,
+    ask_at: BTreeMap<NodeId, Duration>,
     answered: BTreeSet<NodeId>,
     /// When [`PlantedBug::RefillByTime`] ends it.
     planted_end: Option<Duration>,
@@ -64,8 +64,7 @@ impl Round {
             has_lost: facts.peers.lost().contains(&facts.config.node),
         };
         for node in facts.members.reachable.iter().filter(|node| !self.answered.contains(node)) {
-            if self.asked_at.get(node).is_none_or(|at| facts.now >= *at + ASK_EVERY) {
-                self.asked_at.insert(*node, facts.now);
+            if facts.take_turn(self.ask_at.entry(*node).or_default(), ASK_EVERY) {
                 out.send(*node, PeerMessage::Refill(request));
             }
         }
@@ -160,8 +159,7 @@ impl Refill {
 
     /// Tells peers of their losses until they have begun their refills.
     pub(crate) fn remind(&mut self, facts: &Facts, out: &mut Outbox) {
-        if facts.now >= self.remind_at {
-            self.remind_at = facts.now + ASK_EVERY;
+        if facts.take_turn(&mut self.remind_at, ASK_EVERY) {
             let lost = facts.others().filter(|node| facts.peers.lost().contains(node));
             out.send_to_all(lost, &PeerMessage::LogLost);
         }

@@ -101,10 +101,10 @@ impl Transfer {
     }
 
     fn send(&mut self, facts: &Facts, out: &mut Outbox, to: NodeId) {
-        if let Some(page) = self.page.as_mut().filter(|page| facts.now >= page.send_at) {
-            page.send_at = facts.now + SEND_AGAIN_AFTER;
-            let (number, fact) = (page.number, Box::new(page.fact.clone()));
-            out.send(to, PeerMessage::Keep { number, fact });
+        if let Some(Page { number, fact, send_at }) = &mut self.page
+            && facts.take_turn(send_at, SEND_AGAIN_AFTER)
+        {
+            out.send(to, PeerMessage::Keep { number: *number, fact: fact.clone().into() });
         }
     }
 }

@@ -1,11 +1,22 @@
 //! The [time of the cluster](cortado_protocol::time), by this node's clock and those that gossip has brought.
 
+use std::time::Duration;
+
 use cortado_protocol::client::ClientError;
 use cortado_protocol::time::ClusterTime;
 
 use super::Facts;
 
 impl Facts {
+    /// The timer of something that is repeated: returns whether the time `next` has come, and then sets it to a pause from now.
+    pub(crate) fn take_turn(&self, next: &mut Duration, pause: Duration) -> bool {
+        let is_due = self.now >= *next;
+        if is_due {
+            *next = self.now + pause;
+        }
+        is_due
+    }
+
     /// Takes in this node's wall clock. If that is far from an agreeing majority, the node goes by the majority's time.
     pub(crate) fn read_clock(&mut self, own_ms: u64) {
         let correction = self.told.clocks.correction(self.now, own_ms, self.expected_members());

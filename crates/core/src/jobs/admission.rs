@@ -126,31 +126,23 @@ impl Queue {
     /// Gives free places away, and returns the places to be sent.
     fn assign(&mut self, now: Duration, live: &[NodeId], limit: usize) -> Places {
         let listening = self.listens(now, live);
-        let mut held: BTreeMap<u64, usize> = BTreeMap::new();
-        let mut waiting: BTreeMap<u64, BTreeSet<(u64, u64, JobId)>> = BTreeMap::new();
+        let (mut held, mut waiting) = (BTreeMap::<u64, u64>::new(), Vec::new());
         for (job, entry) in &self.entries {
-            if entry.running {
-                *held.entry(entry.client).or_default() += 1;
-            } else {
-                let order = (entry.submitted_ms, entry.arrival, *job);
-                waiting.entry(entry.client).or_default().insert(order);
+            match entry.running {
+                true => *held.entry(entry.client).or_default() += 1,
+                false => waiting.push((0, entry.submitted_ms, entry.arrival, *job, entry.client)),
             }
         }
-        let mut running: usize = held.values().sum();
-        // The first job of each client, ordered by the number of places that its client holds.
-        let held = |client| held.get(&client).copied().unwrap_or_default();
-        let first = |jobs: &mut BTreeSet<_>| jobs.pop_first();
-        let firsts = waiting.iter_mut().filter_map(|(client, jobs)| {
-            first(jobs)
-                .map(|(submitted, arrival, job)| (held(*client), submitted, arrival, job, *client))
-        });
-        let mut next: BTreeSet<_> = firsts.collect();
-        let mut position = 0;
-        let mut places = Places::new();
-        while let Some((held, _, _, job, client)) = next.pop_first() {
-            if let Some((submitted, arrival, job)) = waiting.get_mut(&client).and_then(first) {
-                next.insert((held + 1, submitted, arrival, job, client));
-            }
+        let mut running = self.entries.len() - waiting.len();
+        // Jobs rank by the places that their client holds once its older jobs run, and then by age.
+        waiting.sort_unstable();
+        for (rank, .., client) in &mut waiting {
+            let held = held.entry(*client).or_default();
+            (*rank, *held) = (*held, *held + 1);
+        }
+        waiting.sort_unstable();
+        let (mut places, mut position) = (Places::new(), 0);
+        for (.., job, _) in waiting {
             let entry = self.entries.get_mut(&job).expect("collected from the same map");
             let place = if running < limit && !listening {
                 entry.running = true;

@@ -20,7 +20,6 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::facts::Facts;
-use crate::jobs::log::JobLog;
 use crate::outbox::Outbox;
 
 /// Pause between two questions.
@@ -60,13 +59,11 @@ impl Completion {
         for member in std::mem::take(&mut self.met) {
             ask(member, &held);
         }
-        if facts.now < self.ask_at {
+        if !facts.take_turn(&mut self.ask_at, ASK_EVERY) {
             return;
         }
-        self.ask_at = facts.now + ASK_EVERY;
         let mut by_coordinator: BTreeMap<NodeId, Vec<JobId>> = BTreeMap::new();
-        let is_done = |job: &JobId| facts.jobs.get(*job).is_some_and(JobLog::is_done);
-        for job in facts.ledger.with_batches().filter(|job| !is_done(job)) {
+        for job in facts.ledger.with_batches().filter(|job| !facts.jobs.is_done(*job)) {
             by_coordinator.entry(facts.coordinator(job)).or_default().push(job);
         }
         by_coordinator.remove(&facts.config.node);

@@ -298,7 +298,7 @@ impl Coordination {
                 return self.close(facts, job, &JobEntry::Manifest(manifest));
             }
             TaskOutput::Results(manifest, chunks) => {
-                let (waiting, in_flight) = (VecDeque::from(chunks), BTreeSet::new());
+                let (waiting, in_flight) = (VecDeque::from(chunks), Vec::new());
                 self.open(facts.now, job).phase = Phase::Write { manifest, waiting, in_flight };
                 return self.write_chunks(facts, out, job);
             }
@@ -337,7 +337,7 @@ impl Coordination {
         let room = chunks_in_flight(facts).saturating_sub(in_flight.len()).min(waiting.len());
         let mut entries = Vec::new();
         for (key, run) in waiting.drain(..room) {
-            in_flight.insert(key);
+            in_flight.push(key);
             match run.in_memory() {
                 Some(bytes) => entries.extend(chunk(facts, key, bytes)),
                 None => out.run(Task::Load(run), Purpose::Result(key)),
@@ -377,7 +377,7 @@ impl Coordination {
         let Some(active) = self.active.get_mut(&job) else { return Next::Nothing };
         match &mut active.phase {
             Phase::Write { in_flight, .. } if key.edge != Edge::JOB => {
-                in_flight.remove(&key);
+                in_flight.retain(|other| *other != key);
                 return self.write_chunks(facts, out, job);
             }
             Phase::Close if key.edge == Edge::JOB && JobEntry::is_outcome(key.number) => {

@@ -23,29 +23,31 @@ const TRY_EVERY: Duration = Duration::from_secs(2);
 /// Crashes that are not in their jobs' logs yet.
 #[derive(Default)]
 pub(crate) struct Crashes {
-    open: BTreeMap<EntryKey, (JobId, Crash)>,
+    open: BTreeMap<EntryKey, Crash>,
     try_at: Duration,
 }
 
 impl Crashes {
     /// Takes in the file, which the shell has extended by the last process's end.
     pub(crate) fn restore(&mut self, crashes: Vec<(JobId, Crash)>) {
-        let key = |(job, crash): &(JobId, Crash)| entry(*job, crash).head.key;
-        self.open = crashes.into_iter().map(|crash| (key(&crash), crash)).collect();
+        self.open.clear();
+        for (job, crash) in crashes {
+            self.open.insert(entry(job, &crash).head.key, crash);
+        }
     }
 
     /// The content of the file.
     pub(crate) fn open(&self) -> Vec<(JobId, Crash)> {
-        self.open.values().cloned().collect()
+        self.open.iter().map(|(key, crash)| (key.job, crash.clone())).collect()
     }
 
     /// What is to be written into jobs' logs now, if that is due.
     pub(crate) fn tick(&mut self, facts: &Facts) -> Vec<Entry> {
-        if self.open.is_empty() || facts.now < self.try_at || facts.is_joining() {
+        let has_any = !self.open.is_empty() && !facts.is_joining();
+        if !(has_any && facts.take_turn(&mut self.try_at, TRY_EVERY)) {
             return Vec::new();
         }
-        self.try_at = facts.now + TRY_EVERY;
-        self.open.values().map(|(job, crash)| entry(*job, crash)).collect()
+        self.open.iter().map(|(key, crash)| entry(key.job, crash)).collect()
     }
 
     /// Drops what no job needs any more; returns whether there was any.

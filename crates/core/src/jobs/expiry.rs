@@ -139,17 +139,15 @@ impl Expiry {
     }
 
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox, works: Works<'_>) -> Looked {
-        let (now, ttl) = (facts.now, facts.config.job_ttl);
+        let pause = facts.config.job_ttl / 16;
         let undecided = self.give_up_proposals(facts, out, Reason::Deleted, CLIENT_PATIENCE);
         let mut looked = Looked { undecided, ..Looked::default() };
-        if now < self.look_at {
+        if !facts.take_turn(&mut self.look_at, pause.clamp(Duration::from_millis(250), PATIENCE)) {
             return looked;
         }
-        self.look_at = now + (ttl / 16).clamp(Duration::from_millis(250), PATIENCE);
-        if now >= self.save_at && facts.jobs.iter().next().is_some() {
-            self.save_at = now + (ttl / 16).clamp(Duration::from_secs(1), Duration::from_secs(60));
-            looked.save = true;
-        }
+        let pause = pause.clamp(Duration::from_secs(1), Duration::from_secs(60));
+        looked.save =
+            facts.jobs.iter().next().is_some() && facts.take_turn(&mut self.save_at, pause);
         self.give_up_proposals(facts, out, Reason::Expired, PATIENCE);
         looked.reopen = self.repeat_answers(facts, out);
         self.propose(facts, out, works);
@@ -183,10 +181,9 @@ impl Expiry {
     /// Sends this node's agreements to their proposers again, to get the outcome. Returns the
     /// agreements whose proposer has handed everything over and left: they get no outcome.
     fn repeat_answers(&mut self, facts: &Facts, out: &mut Outbox) -> Vec<Agreement> {
-        if facts.now < self.repeat_at {
+        if !facts.take_turn(&mut self.repeat_at, REPEAT_EVERY) {
             return Vec::new();
         }
-        self.repeat_at = facts.now + REPEAT_EVERY;
         let (left, open): (Vec<_>, Vec<_>) =
             facts.jobs.agreements().partition(|agreed| facts.roster.has_left(agreed.by));
         for agreed in open.into_iter().filter(|agreed| agreed.durable) {

@@ -102,18 +102,13 @@ impl KeptResults {
     /// Removes and returns the results that are past their time to live, or that give way to newer ones.
     pub(crate) fn take_over(&mut self, facts: &Facts) -> BTreeSet<JobId> {
         let mut over = BTreeSet::new();
-        if facts.now < self.look_at {
+        if !facts.take_turn(&mut self.look_at, LOOK_EVERY) {
             return over;
         }
-        self.look_at = facts.now + LOOK_EVERY;
         let passed = Duration::from_millis(facts.time().passed_ms().unwrap_or(0));
         let since = passed.saturating_sub(facts.config.job_ttl).as_secs();
-        let has_outcome = |job| {
-            EntryKey::of_kept(job)
-                .iter()
-                .any(|key| facts.located_at(job, key.edge, key.number).is_some())
-        };
-        self.unfinished.retain(|job, _| !has_outcome(*job));
+        let is_here = |key: &EntryKey| facts.located_at(key.job, key.edge, key.number).is_some();
+        self.unfinished.retain(|job, _| !EntryKey::of_kept(*job).iter().any(is_here));
         let expired = self.unfinished.extract_if(.., |job, began| {
             u64::from(*began) < since && !facts.knows(*job) && !facts.ledger.is_appending(*job)
         });

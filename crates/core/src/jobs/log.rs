@@ -6,7 +6,7 @@
 //! both.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::sql::{Hosted, Load, StoredTable, StreamTable, ViewTable};
@@ -27,7 +27,7 @@ use cortado_stream::StreamPlan;
 use crate::config::Config;
 use crate::jobs::blame::Blame;
 use crate::jobs::ends::Ends;
-use crate::streams::log::StreamLog;
+use crate::streams::log::{NO_STREAM, StreamLog};
 
 /// A specification with its plan compiled and its headers bound.
 #[derive(Debug)]
@@ -397,8 +397,7 @@ impl JobLog {
 
     /// What a stream's own entries say; nothing for other jobs.
     pub fn stream(&self) -> &StreamLog {
-        static EMPTY: LazyLock<StreamLog> = LazyLock::new(StreamLog::default);
-        self.stream.as_deref().unwrap_or(&EMPTY)
+        self.stream.as_deref().unwrap_or(&NO_STREAM)
     }
 
     /// The same, to be changed.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cortado_protocol::job::{JobEntry, Manifest};
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::{EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet, frame, limits};
 
@@ -68,9 +68,7 @@ impl Notices<'_> {
             self.send(promise);
         }
         // The log says which publishers are sealed.
-        let log = facts.jobs.get(job);
-        let is_sealed = |edge: &Edge| log.is_some_and(|log| log.stream().seals.contains_key(edge));
-        for edge in facts.retention.frozen(job).filter(|edge| !is_sealed(edge)) {
+        for edge in facts.retention.frozen(job).filter(|edge| facts.seal(job, *edge).is_none()) {
             self.send(PeerMessage::Freeze { job, edge, from: 0, round: 0 });
         }
     }
@@ -92,14 +90,11 @@ impl Notices<'_> {
         let Self { facts, job, .. } = *self;
         let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
         for part in wanted {
-            let sparse = facts
-                .ledger
-                .edge(job, part.edge)
-                .into_iter()
-                .flat_map(|index| index.sparse(&part.coverage));
+            let Some(index) = facts.ledger.edge(job, part.edge) else { continue };
+            let is_wanted = |(_, vacant): &(u64, SlotSet)| !vacant.and(part.slots).is_empty();
             all.entry(part.edge)
                 .or_default()
-                .extend(sparse.filter(|(_, vacant)| !vacant.and(part.slots).is_empty()));
+                .extend(index.sparse(&part.coverage).filter(is_wanted));
         }
         for (edge, batches) in all {
             for batches in Vec::from_iter(batches).chunks(limits::BATCHES_PER_ANSWER) {
@@ -138,7 +133,7 @@ impl Notices<'_> {
         held.iter().flatten().for_each(|part| publishers.union(&part.coverage));
         // What is over lingers here for readers. The coordinator may have dropped it, and would wait for it in vain.
         let is_over = |edge: &Edge| facts.retention.floors(job).is_some_and(|at| at.is_over(*edge));
-        let opened = facts.jobs.get(job).into_iter().flat_map(|log| log.stream().publishers.keys());
+        let opened = facts.jobs.stream(job).publishers.keys();
         let over = opened.filter(|edge| is_over(edge)).map(|edge| JobEntry::numbers_of(*edge)[0]);
         let publishers = publishers.and(&opening).minus(&over.collect());
         let outputs = facts.ledger.edges(job, Edge::is_output);
@@ -172,7 +167,6 @@ pub(crate) fn ended_to_all(facts: &Facts, out: &mut Outbox, job: JobId) {
 
 /// The encoded manifest of a job that is done.
 fn manifest_of(facts: &Facts, job: JobId) -> Option<Bytes> {
-    let manifest = facts.jobs.get(job).filter(|_| !job.is_query())?.manifest();
-    let done = manifest.filter(|manifest| matches!(manifest, Manifest::Done { .. }))?;
+    let done = facts.jobs.get(job).filter(|log| log.is_done() && !job.is_query())?.manifest()?;
     Some(job_log_entry(job, &JobEntry::Manifest(done.clone())).encode())
 }

@@ -9,16 +9,16 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::{JobId, NodeId};
 
-use crate::jobs::log::{JobLog, Life};
+use crate::jobs::log::{Brief, JobLog, Life};
 use crate::storage::record::RecordRef;
+use crate::streams::log::{NO_STREAM, StreamLog};
 
 /// The logs of all jobs that this node knows.
 #[derive(Default)]
 pub struct Jobs {
     logs: BTreeMap<JobId, Box<JobLog>>,
-    /// Agreements that a job is over, by job and proposer: the number of the proposal, and whether
-    /// the agreement is on disk.
-    agreed: BTreeMap<JobId, BTreeMap<NodeId, (u64, bool)>>,
+    /// Ordered by job and proposer, each of which has one at most.
+    agreed: Vec<Agreement>,
 }
 
 /// An agreement of this node that a job is over.
@@ -41,6 +41,21 @@ impl Jobs {
     /// The same, to be changed.
     pub(crate) fn get_mut(&mut self, job: JobId) -> Option<&mut JobLog> {
         self.logs.get_mut(&job).map(|log| &mut **log)
+    }
+
+    /// What listings show of a job, if its specification is known.
+    pub(crate) fn brief(&self, job: JobId) -> Option<&Brief> {
+        self.get(job)?.brief.as_deref()
+    }
+
+    /// What a stream's own entries say; nothing for other jobs and for unknown ones.
+    pub(crate) fn stream(&self, job: JobId) -> &StreamLog {
+        self.get(job).map_or(&NO_STREAM, JobLog::stream)
+    }
+
+    /// Whether a job's result is complete.
+    pub(crate) fn is_done(&self, job: JobId) -> bool {
+        self.get(job).is_some_and(JobLog::is_done)
     }
 
     /// All jobs, in id order.
@@ -129,52 +144,41 @@ impl Jobs {
     /// Drops all that is known of a job; returns whether anything was agreed to.
     pub(crate) fn forget(&mut self, job: JobId) -> bool {
         self.logs.remove(&job);
-        self.agreed.remove(&job).is_some()
+        self.agreed.extract_if(.., |agreed| agreed.job == job).count() > 0
     }
 
     /// This node agrees that the job is over. The agreement counts once it is on disk, but from now on
     /// this node stores nothing new of the job.
     pub(crate) fn agree(&mut self, job: JobId, by: NodeId, number: u64, durable: bool) {
-        self.agreed.entry(job).or_default().insert(by, (number, durable));
+        let agreed = Agreement { job, by, number, durable };
+        match self.agreed.binary_search_by_key(&(job, by), |agreed| (agreed.job, agreed.by)) {
+            Ok(at) => self.agreed[at] = agreed,
+            Err(at) => self.agreed.insert(at, agreed),
+        }
+    }
+
+    fn place(&self, job: JobId, by: NodeId, number: u64) -> Option<usize> {
+        self.agreed.iter().position(|own| (own.job, own.by, own.number) == (job, by, number))
     }
 
     /// An agreement is on disk; returns whether it is still valid.
     pub(crate) fn agreed_durably(&mut self, job: JobId, by: NodeId, number: u64) -> bool {
-        let agreed = self.agreed.get_mut(&job).and_then(|all| all.get_mut(&by));
-        let Some(agreed) = agreed.filter(|agreed| agreed.0 == number) else { return false };
-        agreed.1 = true;
-        true
+        self.place(job, by, number).map(|at| self.agreed[at].durable = true).is_some()
     }
 
     /// What this node has agreed to.
     pub(crate) fn agreements(&self) -> impl Iterator<Item = Agreement> + '_ {
-        self.agreed.iter().flat_map(|(job, all)| {
-            let agreement = |(by, (number, durable)): (&NodeId, &(u64, bool))| Agreement {
-                job: *job,
-                by: *by,
-                number: *number,
-                durable: *durable,
-            };
-            all.iter().map(agreement)
-        })
+        self.agreed.iter().copied()
     }
 
     /// The proposer, if this node has agreed that the job is over and knows no outcome yet.
     pub(crate) fn closed_by(&self, job: JobId) -> Option<NodeId> {
-        self.agreed.get(&job)?.keys().next().copied()
+        self.agreements().find(|agreed| agreed.job == job).map(|agreed| agreed.by)
     }
 
     /// Takes back what was agreed to; returns whether there was anything.
     pub(crate) fn reopen(&mut self, job: JobId, by: NodeId, number: u64) -> bool {
-        let Some(agreed) = self.agreed.get_mut(&job) else { return false };
-        let same = agreed.get(&by).is_some_and(|(held, _)| *held == number);
-        if same {
-            agreed.remove(&by);
-        }
-        if agreed.is_empty() {
-            self.agreed.remove(&job);
-        }
-        same
+        self.place(job, by, number).map(|at| self.agreed.remove(at)).is_some()
     }
 }
 

@@ -23,7 +23,7 @@ use cortado_engine::Budget;
 use cortado_engine::stages::{Computed, Merged};
 use cortado_protocol::entry::EntryHead;
 use cortado_protocol::frame::FrameError;
-use cortado_protocol::job::{JobEntry, JobSpec};
+use cortado_protocol::job::JobSpec;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, ShardMessage, Work};
 use cortado_protocol::stage::{Producer, StageMessage, Starvation};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, Rules, Slot, SlotSet, frame};
@@ -35,11 +35,11 @@ use self::loan::Loan;
 use self::stage_task::StageTask;
 use crate::config::PlantedBug;
 use crate::facts::Facts;
-use crate::jobs::log::BoundPlan;
+use crate::jobs::log::{BoundPlan, JobLog};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slow::ASK_AGAIN_AFTER;
-use crate::jobs::sources::{Lack, of_log, outrun, shards_moved};
+use crate::jobs::sources::{Lack, of_log, outrun, shards_moved, whole_log};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
@@ -199,9 +199,8 @@ impl SlotWork {
             if skips && has_plan && slots != SlotSet::META { Vec::new() } else { missing(wanted) };
         let lacks_plan = self.kind.needs_plan() && !has_plan;
         let definitions = self.kind.fold().and_then(|fold| fold.target(facts, job).err());
-        let log = facts.ledger.edge(job, Edge::JOB);
-        if lacks_plan && log.is_none_or(|log| log.slots(JobEntry::SPEC, false).is_empty()) {
-            gaps.push(of_log(Coverage::range(0, JobEntry::NUMBERS)));
+        if lacks_plan && !facts.ledger.has_spec(job) {
+            gaps.push(whole_log());
         } else if let Some(numbers) = &definitions {
             gaps.extend(missing(vec![of_log(numbers.clone())]));
         }
@@ -299,7 +298,6 @@ impl SlotTasks {
             // The coordinator has the job log.
             sources.push_front(key.0);
         }
-        let (awaited, page, asking, running) = (job, 0, None, false);
         let work = SlotWork {
             job,
             slots,
@@ -307,12 +305,12 @@ impl SlotTasks {
             kind,
             lent: None,
             loans: None,
-            awaited,
+            awaited: job,
             sources,
             exhausted: BTreeSet::from([facts.config.node]),
-            page,
-            asking,
-            running,
+            page: 0,
+            asking: None,
+            running: false,
             is_retry: false,
             since: facts.now,
             storing: None,
@@ -432,7 +430,6 @@ impl SlotTasks {
     ) {
         let missing = numbers(&gaps);
         let round = out.fresh_id();
-        let now = facts.now;
         let Some(work) = self.all.get_mut(&key) else { return };
         let Some(source) = work.sources.pop_front() else {
             if let Some(plan) = work.plan(facts).filter(|_| job.is_part() && facts.is_garbage(job))
@@ -441,7 +438,7 @@ impl SlotTasks {
             }
             return self.give_back(facts, out, key, job, gaps);
         };
-        work.asking = Some(Asking { source, round, since: now, missing });
+        work.asking = Some(Asking { source, round, since: facts.now, missing });
         let mut pages = peer::pages(gaps);
         let page = work.page.min(pages.len() - 1);
         let wanted = pages.swap_remove(page);
@@ -709,11 +706,12 @@ fn sources(facts: &Facts, job: JobId, slots: SlotSet) -> VecDeque<NodeId> {
     let owners = placement.by_owner.iter().map(|(owner, _)| *owner);
     let owners = owners.filter(|owner| *owner != facts.config.node && owns(owner));
     let mut all = Vec::from_iter(owners.chain(facts.others().filter(|node| !owns(node))));
-    let is_stream =
-        facts.jobs.get(job).and_then(|log| log.brief.as_ref()).is_some_and(|brief| brief.is_stream);
+    let is_stream = facts.jobs.get(job).is_some_and(JobLog::is_stream);
     if is_stream && !placement.slots_of(facts.config.node).contains_all(SlotSet::META) {
         let coordinator = facts.coordinator(job);
-        all.sort_by_key(|node| *node != coordinator);
+        if let Some(at) = all.iter().position(|node| *node == coordinator) {
+            all[..=at].rotate_right(1);
+        }
     }
     all.into()
 }

@@ -3,6 +3,7 @@
 
 use cortado_engine::sql::SqlState;
 use cortado_engine::stages::Source;
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::BATCHES;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, Edge, JobId, Slot, SlotSet, home_slot};
@@ -39,6 +40,11 @@ pub(crate) fn shards_moved() -> String {
 /// Some entries of the job log.
 pub(crate) fn of_log(coverage: Coverage) -> EdgeCoverage {
     EdgeCoverage { edge: Edge::JOB, slots: SlotSet::META, coverage }
+}
+
+/// All of the job log. With only a part of it, a node could take an ended stream for a running one.
+pub(crate) fn whole_log() -> EdgeCoverage {
+    of_log(Coverage::range(0, JobEntry::NUMBERS))
 }
 
 /// The batches of one table of a job.
@@ -123,8 +129,7 @@ impl TableBatches {
 
     /// Their durable records in these slots.
     pub(crate) fn located(self, facts: &Facts, slots: SlotSet) -> Vec<Located> {
-        let EdgeCoverage { edge, slots, coverage } = self.within(slots);
-        facts.located(self.job, [(edge, coverage)].iter(), slots)
+        facts.ledger.located(self.job, &self.within(slots))
     }
 
     /// Adds the bytes of these batches, as they were sent, to those of each slot. The bytes of a load come from the plan,

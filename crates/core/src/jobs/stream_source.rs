@@ -3,14 +3,13 @@
 //! The plan comes from a client. The submission has checked that the client may look at what the owner in the plan has;
 //! each worker checks that this is the stream's owner.
 
-use cortado_engine::sql::SqlState;
-use cortado_engine::sql::StreamTable;
+use cortado_engine::sql::{SqlState, StreamTable};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::{Coverage, Edge, SlotSet};
 
 use crate::facts::Facts;
-use crate::jobs::sources::{Lack, of_log};
+use crate::jobs::sources::{Lack, of_log, whole_log};
 use crate::storage::record::Located;
 
 /// The bytes of a file that take about as long to scan as one event.
@@ -52,15 +51,10 @@ impl<'p> StreamBatches<'p> {
             )));
         }
         let Some(brief) = log.and_then(|log| log.brief.as_ref()) else {
-            // With only a part of the log, this node could take an ended stream for a running one.
-            return Some(
-                match self.lack_of(facts, vec![of_log([JobEntry::SPEC].into_iter().collect())]) {
-                    Some(Lack::Gaps(..)) => {
-                        Lack::Gaps(job, vec![of_log(Coverage::range(0, JobEntry::NUMBERS))])
-                    }
-                    _ => Lack::Pending(job),
-                },
-            );
+            return Some(match facts.ledger.has_spec(job) {
+                true => Lack::Pending(job),
+                false => Lack::Gaps(job, vec![whole_log()]),
+            });
         };
         if !brief.is_stream || brief.owner() != owner || brief.slots != slots {
             return Some(Lack::Lost(format!(
@@ -81,13 +75,8 @@ impl<'p> StreamBatches<'p> {
             slots: self.slots,
             coverage,
         });
-        self.lack_of(facts, [of_log(self.definitions())].into_iter().chain(batches).collect())
-    }
-
-    fn lack_of(self, facts: &Facts, wanted: Vec<EdgeCoverage>) -> Option<Lack> {
-        let job = self.stream.job;
-        let Some(held) = facts.ledger.job(job) else { return Some(Lack::Gaps(job, wanted)) };
-        let gaps = held.missing(&wanted);
+        let wanted = Vec::from_iter([of_log(self.definitions())].into_iter().chain(batches));
+        let gaps = facts.ledger.missing(job, wanted.clone());
         if !gaps.is_empty() {
             return Some(Lack::Gaps(job, gaps));
         }
@@ -97,7 +86,7 @@ impl<'p> StreamBatches<'p> {
     /// The records of the specification, the schema set and the batches.
     pub(crate) fn located(self, facts: &Facts) -> Vec<Located> {
         let StreamTable { job, cut, .. } = self.stream;
-        let mut all = facts.located(*job, [(Edge::JOB, self.definitions())].iter(), SlotSet::META);
+        let mut all = facts.ledger.located(*job, &of_log(self.definitions()));
         all.extend(facts.located(*job, cut.batches(), self.slots));
         all
     }

@@ -1,10 +1,11 @@
 //! Tokens and revocations: an admin changes the list at any node, and all nodes have it.
 
 use cortado_protocol::access::{Access, AccessRequest};
+use cortado_protocol::client::ClientResponse;
 use cortado_protocol::peer::Fact;
 
 use super::Core;
-use crate::clients::tokens::{self, Applied};
+use crate::clients::tokens;
 use crate::cluster::metadata_quorum::Waiting;
 use crate::effect::{Effect, StateFile};
 
@@ -23,16 +24,16 @@ impl Core {
 
     /// An admin sends a request.
     pub(super) fn on_access_request(&mut self, ticket: u64, request: AccessRequest) {
-        match tokens::apply(&mut self.facts.access, request) {
-            Applied::Answer(response, tail) => self.out.reply_with(ticket, *response, tail),
-            Applied::Keep { changed } => {
-                if changed {
-                    self.access_changed();
-                }
-                let list = Fact::Access(self.facts.access.clone());
-                self.keep(list, vec![Waiting::Here(ticket)]);
-            }
+        if let AccessRequest::List = request {
+            let (response, tail) = tokens::list(&self.facts.access);
+            return self.out.reply_with(ticket, response, tail);
         }
+        match tokens::apply(&mut self.facts.access, request) {
+            Ok(true) => self.access_changed(),
+            Ok(false) => {}
+            Err(refused) => return self.out.reply(ticket, ClientResponse::Error(refused)),
+        }
+        self.keep(Fact::Access(self.facts.access.clone()), vec![Waiting::Here(ticket)]);
     }
 
     /// A peer sends its list. It sends the list to its own peers itself. Returns whether all of it is taken.

@@ -39,7 +39,7 @@ impl Core {
     /// Replicates an entry that a client has sent, or tells the client why not.
     pub(super) fn store_for(&mut self, ticket: u64, entry: Result<Entry, ClientError>) {
         match entry {
-            Ok(entry) => self.replicate(entry, Asker::Block(vec![ticket])),
+            Ok(entry) => self.replicate(entry, Asker::Block(ticket)),
             Err(refused) => self.out.reply(ticket, ClientResponse::Error(refused)),
         }
     }
@@ -48,7 +48,7 @@ impl Core {
     pub(super) fn collect(&mut self, ids: &BTreeSet<JobId>) {
         if !ids.is_empty() {
             ids.iter().for_each(|id| self.facts.ledger.collect(&mut self.out, *id));
-            self.handoff.forget_parts(ids);
+            self.handoff.forget(ids);
         }
     }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cortado_protocol::NodeId;
 use cortado_protocol::peer::{PeerMessage, ShardMessage};
+use cortado_protocol::stage::StageMessage;
 
 use super::Core;
 use crate::clients::views;
@@ -10,8 +11,7 @@ use crate::cluster::link::{Overflow, Pushed};
 use crate::cluster::undeliverable;
 use crate::effect::Effect;
 use crate::jobs::purpose::Purpose;
-use crate::outbox::INTERNAL_TICKET;
-use crate::outbox::Out;
+use crate::outbox::{INTERNAL_TICKET, Out};
 
 impl Core {
     /// Empties the outbox, and handles what this node asks of itself, until nothing is left.
@@ -91,7 +91,11 @@ impl Core {
             PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Partials { .. }) => {
                 Overflow::WaitAlways
             }
-            _ => Overflow::of(message),
+            PeerMessage::Output { .. } | PeerMessage::Stage(_, StageMessage::Part { .. }) => {
+                Overflow::Wait
+            }
+            PeerMessage::Store | PeerMessage::Moved => Overflow::Drop,
+            _ => Overflow::Queue,
         }
     }
 

@@ -10,7 +10,7 @@ use cortado_protocol::rights::Caller;
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId};
 
 use super::Core;
-use crate::clients::answers::{answer, loads};
+use crate::clients::answers::loads;
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::jobs::purpose::{Asked, Origin};
@@ -81,10 +81,7 @@ impl Core {
         self.facts.is_catalog_wanted = true;
         let is_wanted = self.facts.catalog.is_in_force() || surroundings::may_found(&self.facts);
         match request {
-            CatalogRequest::Read { .. } if self.reads_stale() => {
-                return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
-            }
-            CatalogRequest::Read { may_lag: true, .. } if self.facts.catalog.state().is_some() => {
+            CatalogRequest::Read { may_lag, .. } if self.reads_own_copy(may_lag) => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
             CatalogRequest::Recover if !is_wanted => {
@@ -100,8 +97,8 @@ impl Core {
         self.ask_catalog(change, Waiter::Client(ticket, caller, request));
     }
 
-    fn reads_stale(&self) -> bool {
-        self.facts.config.planted == Some(PlantedBug::StaleRead)
+    fn reads_own_copy(&self, may_lag: bool) -> bool {
+        (may_lag || self.facts.config.planted == Some(PlantedBug::StaleRead))
             && self.facts.catalog.state().is_some()
     }
 
@@ -178,30 +175,24 @@ impl Core {
             let progress = |job| self.coordination.progress(&self.facts, job);
             return self.answers.tell(&self.facts, &mut self.out, &progress, job, clients);
         };
-        let refused = ClientResponse::Error(requests::error_of(&loss));
-        clients.into_iter().for_each(|origin| answer(&mut self.out, origin, refused.clone()));
+        clients.into_iter().for_each(|origin| self.out.refuse(origin, requests::error_of(&loss)));
     }
 
     /// Goes on with a request whose change the catalog has taken or refused.
     fn resume_request(&mut self, origin: Origin, asked: Asked, change: Change) {
         let refusal =
             self.facts.catalog.state().and_then(|state| requests::refusal(state, &change));
-        match (refusal, change) {
-            (Some(refused), _) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
-            (None, Change::Remove(load)) => {
-                let next = self.answers.delete(&self.facts, origin, load);
-                self.lead_answers(next);
-            }
+        let unlisted = match (refusal, change) {
+            (Some(refused), _) => Err(refused),
+            (None, Change::Remove(load)) => Ok(load),
             (None, Change::Abort(load)) if asked.request == ClientRequest::Delete(load) => {
-                match loads::check_unlisted(&self.facts, load) {
-                    Ok(()) => {
-                        let next = self.answers.delete(&self.facts, origin, load);
-                        self.lead_answers(next);
-                    }
-                    Err(refused) => answer(&mut self.out, origin, ClientResponse::Error(refused)),
-                }
+                loads::check_unlisted(&self.facts, load).map(|()| load)
             }
-            (None, _) => self.on_ask(origin, asked),
+            (None, _) => return self.on_ask(origin, asked),
+        };
+        match unlisted.map(|load| self.answers.delete(&self.facts, origin, load)) {
+            Ok(next) => self.lead_answers(next),
+            Err(refused) => self.out.refuse(origin, refused),
         }
     }
 

@@ -29,7 +29,7 @@ impl Core {
         held: Vec<EdgeCoverage>,
     ) {
         if let Some(held) = self.notices(from, job).sift_offer(held) {
-            self.handoff.on_offer(&self.facts, &mut self.out, from, job, round, held);
+            self.handoff.incoming.on_offer(&self.facts, &mut self.out, from, job, round, held);
         }
     }
 
@@ -112,7 +112,7 @@ impl Core {
         let knows_job = idle_ms.is_some();
         match self.answers.fetched(&self.facts, &mut self.out, (from, knows_job), job, round) {
             Some(next) => self.lead_answers(next),
-            None => self.handoff.on_fetched(&self.facts, &mut self.out, job, round),
+            None => self.handoff.incoming.on_fetched(&self.facts, &mut self.out, job, round),
         }
     }
 

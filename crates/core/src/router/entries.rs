@@ -39,7 +39,7 @@ impl Core {
             _ => None,
         });
         for (entry, ticket, rejected) in self.bulk.release(&self.facts, unmapped) {
-            self.replicate(entry, Asker::Batch { tickets: vec![ticket], rejected });
+            self.replicate(entry, Asker::Batch { ticket, rejected });
         }
     }
 
@@ -70,7 +70,7 @@ impl Core {
         }
         let kept = key.is_kept().then(|| offered.entry.head.clone());
         if !moved {
-            self.handoff.give_way(facts);
+            self.handoff.incoming.give_way(facts.now);
         } else if facts.ledger.job(key.job).is_none() && key.has_job_log() {
             self.completion.receives(key.job);
         }
@@ -137,7 +137,7 @@ impl Core {
             self.tell_streams(Event::Appended(key));
         }
         for job in touched {
-            self.handoff.go_on_fetching(&self.facts, &mut self.out, job);
+            self.handoff.incoming.go_on(&self.facts, &mut self.out, job);
         }
     }
 
@@ -166,7 +166,7 @@ impl Core {
         self.slot_tasks.without_room(&self.facts, &mut self.out, key.job);
         // Work that waited only for this record may be complete without it.
         self.slot_tasks.after_append(&self.facts, &mut self.out, key.job);
-        self.handoff.go_on_fetching(&self.facts, &mut self.out, key.job);
+        self.handoff.incoming.go_on(&self.facts, &mut self.out, key.job);
     }
 
     /// A node has entries in this log. What W nodes have takes effect before any client is
@@ -185,8 +185,7 @@ impl Core {
             if from != self.facts.config.node && self.notices(from, key.job).forgotten() {
                 continue;
             }
-            let (node, copy) = ((from, log), (key, slots));
-            let done = self.replicator.stored(&self.facts, &mut self.out, node, copy);
+            let done = self.replicator.stored(&self.facts, &mut self.out, from, (key, slots));
             let Some((entry, own)) = done else { continue };
             if key.edge.is_publisher() {
                 let of_job = committed.entry(key.job).or_default();

@@ -230,7 +230,7 @@ impl Core {
         self.slot_tasks.forget(job);
         self.slot_tasks.after_append(&self.facts, &mut self.out, job);
         self.mapper.forget(&self.facts, &mut self.out, job, reason);
-        self.handoff.forget(job);
+        self.handoff.forget(&[job].into());
         for key in self.replicator.of_job(job) {
             let failed = self.replicator.fail(&mut self.out, key, dropped(job, reason));
             self.entry_failed(failed);

@@ -23,10 +23,9 @@ impl Core {
                 self.tell_streams(Event::BatchSent(ticket, reply.outcome))
             }
             Out::Effect(Effect::Reply(ticket, response, tail)) => {
-                let pieces = if let ClientResponse::Error(error) = *response {
-                    Err(error)
-                } else {
-                    Ok(tail)
+                let pieces = match *response {
+                    ClientResponse::Error(error) => Err(error),
+                    _ => Ok(tail),
                 };
                 self.tell_streams(Event::BlocksRead(ticket, pieces));
             }

@@ -1,13 +1,13 @@
 //! Jobs: their coordinator, and the clients that wait for them.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use bytes::Bytes;
 use cortado_protocol::backup::EntryRequest;
 use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::part::BlockRequest;
-use cortado_protocol::{JobId, NodeId, SlotSet};
+use cortado_protocol::{JobId, NodeId};
 
 use super::Core;
 use crate::clients::answers::{self, JobRequest, answer};
@@ -16,7 +16,6 @@ use crate::jobs::coordination;
 use crate::jobs::log::{job_log_entry, up_to};
 use crate::jobs::notices;
 use crate::jobs::purpose::{Asked, Origin};
-use crate::jobs::slot_tasks::{Kind, SlotRequest};
 use crate::storage::replicate::Asker;
 use crate::tables::upkeep;
 use crate::tables::waiting::Waiter;
@@ -50,9 +49,7 @@ impl Core {
                 }
             }
             coordination::Next::Gather { job, attempt, ends } => {
-                let needs = up_to(&ends);
-                let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
-                self.start_work((self.facts.config.node, attempt), wanted);
+                self.gather(job, attempt, up_to(&ends))
             }
             coordination::Next::News(job) => self.tell_clients(job),
             coordination::Next::Ended { job, mappers, freed, news } => {
@@ -84,7 +81,7 @@ impl Core {
 
     pub(super) fn tell_clients(&mut self, job: JobId) {
         let progress = |job| self.coordination.progress(&self.facts, job);
-        self.answers.news(&self.facts, &mut self.out, &progress, job);
+        self.answers.end_waits(&self.facts, &mut self.out, &progress, job, Duration::MAX);
     }
 
     /// A client of some node asks this coordinator.
@@ -105,23 +102,11 @@ impl Core {
         self.lead_answers(next);
     }
 
-    /// A node answers a request of a client of this one. One of three components has passed it on.
-    pub(super) fn on_answer(
-        &mut self,
-        from: NodeId,
-        id: u64,
-        response: ClientResponse,
-        tail: Bytes,
-    ) {
-        self.fetching.on_answer(&self.facts, &mut self.out, id, &response, &tail);
-        self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, response, tail));
-    }
-
     /// Carries out what answers returned.
     pub(super) fn lead_answers(&mut self, next: answers::Next) {
         match next {
             answers::Next::Nothing => {}
-            answers::Next::Record { job, entry, client } => self.record(job, &entry, client),
+            answers::Next::Record(client, job, entry) => self.record(job, &entry, Some(client)),
             answers::Next::Coordinate(job) => {
                 self.coordination.open(self.facts.now, job);
             }
@@ -138,14 +123,14 @@ impl Core {
                 let profile = ClientResponse::Profile(self.coordination.profile(job));
                 answer(&mut self.out, client, profile);
             }
-            answers::Next::Stream { origin, job, caller, request } => {
+            answers::Next::Stream(origin, job, caller, request) => {
                 self.on_stream_request((origin, job), caller, *request)
             }
             answers::Next::Drain(origin) => {
                 self.start_draining();
                 answer(&mut self.out, origin, ClientResponse::Accepted);
             }
-            answers::Next::CaughtUp { job, requests } => self.on_caught_up(job, requests),
+            answers::Next::CaughtUp(job, requests) => self.on_caught_up(job, requests),
         }
     }
 
@@ -156,7 +141,7 @@ impl Core {
         if let Some(client) = client {
             if self.replicator.has_rival(&entry.head) {
                 let error = ClientError::unavailable("a rival request is being stored: try again");
-                return answer(&mut self.out, client, ClientResponse::Error(error));
+                return self.out.refuse(client, error);
             }
             self.answers.wait_for_entry(client, job, says.number());
         }
@@ -189,7 +174,7 @@ impl Core {
         self.tick_planning();
         for job in self.coordination.jobs() {
             let progress = |job| self.coordination.progress(&self.facts, job);
-            self.answers.overdue(&self.facts, &mut self.out, &progress, job);
+            self.answers.end_waits(&self.facts, &mut self.out, &progress, job, self.facts.now);
             let next = self.coordination.drive(&self.facts, &mut self.out, job);
             self.lead_coordination(next);
         }

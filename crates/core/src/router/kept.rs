@@ -1,4 +1,4 @@
-//! Kept results: sessions store them, coordinators answer from them, and each node drops its own.
+//! Kept results: sessions store them, and each node drops its own.
 
 use cortado_protocol::entry::EntryHead;
 use cortado_protocol::kept::KeptResult;
@@ -6,8 +6,6 @@ use cortado_protocol::rights::Caller;
 
 use super::Core;
 use crate::jobs::kept;
-use crate::jobs::purpose::{Asked, Origin};
-use crate::jobs::task::TaskOutput;
 
 impl Core {
     pub(super) fn keep_result(&mut self, ticket: u64, caller: &Caller, result: &KeptResult) {
@@ -20,16 +18,6 @@ impl Core {
         if head.key.job.is_query() || self.facts.jobs.get(head.key.job).is_none() {
             self.facts.ledger.restore_complete(head.key.job);
         }
-    }
-
-    pub(super) fn on_kept_read(
-        &mut self,
-        origin: Origin,
-        asked: (Asked, bool),
-        output: TaskOutput,
-    ) {
-        let next = self.answers.on_kept(&self.facts, &mut self.out, origin, asked, output);
-        self.lead_answers(next);
     }
 
     pub(super) fn tick_kept(&mut self) {

@@ -48,7 +48,11 @@ impl Core {
             PeerMessage::Ask { id, caller, request } => {
                 self.on_ask((from, id), Asked { caller, request: *request });
             }
-            PeerMessage::Answer { id, response } => self.on_answer(from, id, *response, tail),
+            PeerMessage::Answer { id, response } => {
+                // Only the component that has passed the request on knows its number.
+                self.fetching.on_answer(&self.facts, &mut self.out, id, &response, &tail);
+                self.forwarding.on_answer(&self.facts, &mut self.out, from, (id, *response, tail));
+            }
             PeerMessage::JobWanted { job, client } => self.on_job_wanted(from, job, client, &tail),
             PeerMessage::JobIs { job, admission } => {
                 self.mapper.on_job_is(&self.facts, &mut self.out, job, admission, &tail);

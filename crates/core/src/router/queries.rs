@@ -1,6 +1,6 @@
 //! Transient queries. They go through the steps of a job, but their logs are only in their coordinators' memory.
 
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::ClientError;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, Manifest};
 use cortado_protocol::kept::KeptResult;
@@ -8,7 +8,7 @@ use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, frame};
 
 use super::Core;
-use crate::clients::answers::{self, answer};
+use crate::clients::answers;
 use crate::jobs::log::{job_entry, job_log_entry};
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::Task;
@@ -74,7 +74,7 @@ impl Core {
         let verdict = log.verdict().map(|message| Manifest::Failed { message });
         let outcome = log.manifest().cloned().or(verdict);
         if let Some(kept) = self.kept_outcome(job, outcome) {
-            self.replicate(kept, Asker::Block(Vec::new()));
+            self.replicate(kept, Asker::Nobody);
         }
     }
 
@@ -84,7 +84,7 @@ impl Core {
             Some(run) => self.out.run(Task::Load(run), Purpose::Chunk(origin)),
             None => {
                 let message = format!("the query {job} holds no such rows");
-                answer(&mut self.out, origin, ClientResponse::error(ErrorKind::NotFound, message));
+                self.out.refuse(origin, ClientError::not_found(message));
             }
         }
     }

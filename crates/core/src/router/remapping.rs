@@ -28,17 +28,15 @@ impl Core {
     }
 
     pub(super) fn on_copies_request(&mut self, ticket: u64, request: CopiesRequest) {
-        let outcome = match request {
-            CopiesRequest::Raise(copies) => self.raise_copies(copies),
-            CopiesRequest::AcceptLoss => {
-                self.accept_loss();
-                Ok(())
+        match request {
+            CopiesRequest::AcceptLoss => self.accept_loss(),
+            CopiesRequest::Raise(copies) => {
+                if let Err(refused) = self.raise_copies(copies) {
+                    return self.out.reply(ticket, ClientResponse::Error(refused));
+                }
             }
-        };
-        self.out.reply(
-            ticket,
-            outcome.map_or_else(ClientResponse::Error, |()| ClientResponse::Accepted),
-        );
+        }
+        self.out.reply(ticket, ClientResponse::Accepted);
     }
 
     /// Proposes the first of the map's two commits. The client asks again until the second one is there.

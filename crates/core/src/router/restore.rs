@@ -69,7 +69,7 @@ impl Core {
         for (job, by, number) in agreed {
             self.facts.jobs.agree(job, by, number, true);
         }
-        self.restoring.idle = idle.into_iter().map(|idle| (idle.job, idle)).collect();
+        self.restoring.idle = idle;
     }
 
     /// Restores a record of this node's own log. Call this in log order, before the first input,
@@ -87,14 +87,17 @@ impl Core {
         let head = EntryHead::decode(bytes)?;
         if head.key.job.is_written() {
             self.restore_block(&head, record);
-            return Ok(());
-        }
-        if head.key.is_kept() && !self.facts.ledger.is_forgotten(head.key.job) {
+        } else if head.key.is_kept() && !self.facts.ledger.is_forgotten(head.key.job) {
             self.facts.ledger.restore(&head, record);
             self.holds_kept(&head);
-            return Ok(());
+        } else {
+            let says = match head.key.edge {
+                Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
+                _ => None,
+            };
+            self.restore_of_job(&head, record, wall_ms, says);
         }
-        self.restore_of_job(&head, record, wall_ms, bytes)
+        Ok(())
     }
 
     fn restore_block(&mut self, head: &EntryHead, record: RecordRef) {
@@ -113,16 +116,11 @@ impl Core {
         head: &EntryHead,
         record: RecordRef,
         wall_ms: u64,
-        bytes: &[u8],
-    ) -> Result<(), frame::FrameError> {
+        mut says: Option<JobEntry>,
+    ) {
         let job = head.key.job;
-        let mut says = match head.key.edge {
-            Edge::JOB => job_entry(&Entry::decode(&Bytes::copy_from_slice(bytes))?),
-            _ => None,
-        };
         if self.facts.ledger.is_forgotten(job) {
-            self.restored_in_vain(Group::of(&head.key));
-            return Ok(());
+            return self.restored_in_vain(Group::of(&head.key));
         }
         self.let_result_win(job, says.as_ref());
         if !self.index_restored(head, record) {
@@ -138,7 +136,6 @@ impl Core {
         if has_verdicts {
             self.follow_verdicts(job);
         }
-        Ok(())
     }
 
     /// Takes a record into the ledger. Returns `false` if another content has its number.
@@ -194,34 +191,33 @@ impl Core {
         if self.facts.peers.take_changed() {
             self.state_files.save(StateFile::Peers, None);
         }
-        for file in self.state_files.take_due() {
-            let (offset, bytes) = match matches!(file, StateFile::Catalog | StateFile::CatalogCopy)
-            {
-                true => self.facts.catalog.next_write(self.state_files.journal(file)),
-                false => (0, self.encode_state(file)),
-            };
+        for file in self.state_files.due() {
+            let (offset, bytes) = self.encode_state(file);
             self.state_files.write(&mut self.out, file, offset, bytes);
         }
     }
 
-    fn encode_state(&self, file: StateFile) -> Bytes {
-        let Self { facts, expiry, coordination, streams, crashes, disk_statuses, .. } = self;
-        let works = |job| coordination.works(job) || streams.works(job);
-        match file {
+    /// The bytes to be written to a file, and how many of its old ones stay before them.
+    fn encode_state(&mut self, file: StateFile) -> (usize, Bytes) {
+        let facts = &self.facts;
+        let whole = match file {
             StateFile::Tombstones(_) => {
-                let forgotten = facts.ledger.tombstones().chain(expiry.decided());
+                let forgotten = facts.ledger.tombstones().chain(self.expiry.decided());
                 let part = forgotten.filter(|(job, _)| StateFile::of_tombstone(*job) == file);
                 frame::to_postcard(&part.collect::<Vec<_>>())
             }
-            StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, works)),
+            StateFile::Expiry => frame::to_postcard(&ExpiryFile::of(facts, |job| self.works(job))),
             StateFile::Members => frame::to_postcard(&facts.roster),
             StateFile::Peers => facts.peers.encode(),
             StateFile::Map => frame::to_postcard(&facts.map),
-            StateFile::Marks => disk_statuses.encode(),
-            StateFile::Catalog | StateFile::CatalogCopy => facts.catalog.file(),
+            StateFile::Marks => self.disk_statuses.encode(),
+            StateFile::Catalog | StateFile::CatalogCopy => {
+                return self.facts.catalog.next_write(self.state_files.journal(file));
+            }
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
-            StateFile::Crashes => frame::to_postcard(&crashes.open()),
-        }
+            StateFile::Crashes => frame::to_postcard(&self.crashes.open()),
+        };
+        (0, whole)
     }
 }

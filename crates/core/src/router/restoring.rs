@@ -1,6 +1,6 @@
 //! What an earlier process wrote to the files beside the log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::{JobId, NodeId};
@@ -39,8 +39,8 @@ pub(super) struct IdleJob {
 /// State that exists only while the log is read, before the first input.
 #[derive(Default)]
 pub(super) struct Restoring {
-    /// The idle times that an earlier process wrote down.
-    pub(super) idle: BTreeMap<JobId, IdleJob>,
+    /// The idle times that an earlier process wrote down, in the order of their jobs.
+    pub(super) idle: Vec<IdleJob>,
     /// Groups that are not needed any more, and of which records were found.
     pub(super) dropped: BTreeSet<Group>,
     /// Whether an earlier process wrote down which members are recovering.
@@ -53,7 +53,8 @@ impl Restoring {
     /// How long a job was idle since its record at this segment and offset. A record that is newer than the job's
     /// state in the file is a sign of life.
     pub(super) fn idle_since(&self, job: JobId, at: (u32, u32)) -> Duration {
-        let known = self.idle.get(&job).filter(|idle| at <= idle.newest);
+        let place = self.idle.binary_search_by_key(&job, |idle| idle.job).ok();
+        let known = place.map(|place| self.idle[place]).filter(|idle| at <= idle.newest);
         known.map_or(Duration::ZERO, |idle| Duration::from_millis(idle.idle_ms))
     }
 }

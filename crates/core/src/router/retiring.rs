@@ -10,8 +10,7 @@ use cortado_protocol::{Edge, JobId, NodeId, frame};
 
 use super::Core;
 use crate::coordinator::Event;
-use crate::effect::Effect;
-use crate::effect::StateFile;
+use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
 use crate::storage::state_files::{Question, Then};
 use crate::streams::purge::Purged;
@@ -114,8 +113,7 @@ impl Core {
             self.facts.catalog.state().is_some_and(|state| state.leases().are_held(0..u64::MAX));
         let Facts { retention, ledger, config, jobs, now, .. } = &mut self.facts;
         let is_crowded = |job| {
-            ledger.bytes().0 > config.memory.index / 2
-                || jobs.get(job).is_some_and(|log| log.stream().publishers.len() > CROWD)
+            ledger.bytes().0 > config.memory.index / 2 || jobs.stream(job).publishers.len() > CROWD
         };
         for (job, floors) in retention
             .take_lingering(if is_leased { now.saturating_sub(LEASED) } else { *now }, is_crowded)
@@ -160,7 +158,7 @@ impl Core {
         self.drop_needless_entries(job);
         // Work that waited for retired batches does not need them any more.
         self.slot_tasks.after_append(&self.facts, &mut self.out, job);
-        self.handoff.go_on_fetching(&self.facts, &mut self.out, job);
+        self.handoff.incoming.go_on(&self.facts, &mut self.out, job);
         self.drive_stream(job);
     }
 

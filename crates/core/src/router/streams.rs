@@ -1,19 +1,15 @@
 //! Streams: their coordinator, and the clients that ask about them.
 
+use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{JobId, SlotSet};
 
 use super::Core;
 use crate::clients::answers;
 use crate::coordinator::{Answer, Event, Next};
-use crate::jobs::purpose::{Asked, Follower, Origin};
-use crate::jobs::slot_tasks::{Kind, SlotRequest};
-use crate::jobs::task::TaskOutput;
+use crate::jobs::purpose::{Asked, Origin};
 use crate::storage::replicate::Asker;
-use crate::streams::task::StreamOutput;
 
 impl Core {
     /// Passes an event to the coordinator of streams, and carries out what it returns.
@@ -21,10 +17,7 @@ impl Core {
         match self.streams.handle(&self.facts, &mut self.out, event) {
             Next::Nothing => {}
             Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
-            Next::Gather { job, attempt, needs } => {
-                let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
-                self.start_work((self.facts.config.node, attempt), wanted);
-            }
+            Next::Gather { job, attempt, needs } => self.gather(job, attempt, needs),
         }
     }
 
@@ -54,31 +47,6 @@ impl Core {
         let id = self.forwarding.open(&self.facts, &mut self.out, ticket, asked.clone());
         if let ClientRequest::Stream(job, request) = asked.request {
             self.on_stream_request(((self.facts.config.node, id), job), asked.caller, request);
-        }
-    }
-
-    /// The views of a stream that has ended were read for a client.
-    pub(super) fn on_ended_views(
-        &mut self,
-        (origin, job): (Origin, JobId),
-        request: Box<ViewRequest>,
-        output: TaskOutput,
-    ) {
-        match output {
-            TaskOutput::Stream(StreamOutput::End(end)) => {
-                self.tell_streams(Event::EndedViews { origin, job, end, request })
-            }
-            failed => answers::on_rows(&mut self.out, origin, failed),
-        }
-    }
-
-    /// The checkpoint was read for a new follower of a view.
-    pub(super) fn on_baseline(&mut self, follower: Follower, output: TaskOutput) {
-        match output {
-            TaskOutput::Stream(StreamOutput::Baseline(baseline)) => {
-                self.tell_streams(Event::Baseline(follower, baseline))
-            }
-            failed => answers::on_rows(&mut self.out, follower.origin, failed),
         }
     }
 

@@ -5,15 +5,16 @@
 use bytes::Bytes;
 use cortado_protocol::peer::{EdgeCoverage, ShardMessage, Work};
 use cortado_protocol::stage::StageMessage;
-use cortado_protocol::{JobId, NodeId, Slot, SlotSet, frame};
+use cortado_protocol::{Coverage, Edge, JobId, NodeId, Slot, SlotSet, frame};
 
 use super::Core;
 use crate::clients::answers;
 use crate::coordinator::Event;
 use crate::jobs::purpose::{Purpose, WorkKey};
-use crate::jobs::slot_tasks::{self, SlotRequest};
+use crate::jobs::slot_tasks::{self, Kind, SlotRequest};
 use crate::jobs::task::TaskOutput;
 use crate::storage::replicate::Asker;
+use crate::streams::task::StreamOutput;
 use crate::tables::blocks;
 
 impl Core {
@@ -168,6 +169,12 @@ impl Core {
         self.lead_coordination(next);
     }
 
+    /// Closes the gaps of the meta slot here, for a coordinator on this node.
+    pub(super) fn gather(&mut self, job: JobId, attempt: u64, needs: Vec<(Edge, Coverage)>) {
+        let wanted = SlotRequest { job, slots: SlotSet::META, needs, kind: Kind::Gather };
+        self.start_work((self.facts.config.node, attempt), wanted);
+    }
+
     pub(crate) fn start_work(&mut self, key: WorkKey, wanted: SlotRequest) {
         let losses = self.links.losses(key.0);
         self.slot_tasks.start(&self.facts, &mut self.out, key, wanted, losses);
@@ -207,7 +214,10 @@ impl Core {
             }
             Purpose::Fetch(fetch) => self.on_read(fetch, output),
             Purpose::Blocks(origin) => blocks::on_read(&mut self.out, origin, output),
-            Purpose::Kept(origin, asked) => self.on_kept_read(origin, *asked, output),
+            Purpose::Kept(origin, asked) => {
+                let next = self.answers.on_kept(&self.facts, &mut self.out, origin, *asked, output);
+                self.lead_answers(next);
+            }
             Purpose::Chunk(origin) => answers::on_chunk(&mut self.out, origin, output),
             Purpose::Spec { origin, is_whole } => {
                 answers::on_spec(&mut self.out, origin, is_whole, output)
@@ -217,19 +227,25 @@ impl Core {
                 answers::on_stream_summary(&mut self.out, origin, output);
             }
             Purpose::Rows(origin) => answers::on_rows(&mut self.out, origin, output),
-            Purpose::Baseline(follower) => self.on_baseline(*follower, output),
-            Purpose::EndedViews { origin, job, request } => {
-                self.on_ended_views((origin, job), request, output)
-            }
+            Purpose::Baseline(follower) => match output {
+                TaskOutput::Stream(StreamOutput::Baseline(baseline)) => {
+                    self.tell_streams(Event::Baseline(*follower, baseline))
+                }
+                failed => answers::on_rows(&mut self.out, follower.origin, failed),
+            },
+            Purpose::EndedViews { origin, job, request } => match output {
+                TaskOutput::Stream(StreamOutput::End(end)) => {
+                    self.tell_streams(Event::EndedViews { origin, job, end, request })
+                }
+                failed => answers::on_rows(&mut self.out, origin, failed),
+            },
             Purpose::Deliver(job, delivery) => {
                 self.tell_streams(Event::DeliveryRows { job, delivery, output });
             }
             Purpose::DeliverAgain(origin, job) => {
                 self.tell_streams(Event::RowAgain { origin, job, output });
             }
-            Purpose::Stream(job) => {
-                self.tell_streams(Event::TaskDone(job, output));
-            }
+            Purpose::Stream(job) => self.tell_streams(Event::TaskDone(job, output)),
         }
     }
 }

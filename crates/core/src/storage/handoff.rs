@@ -39,7 +39,7 @@ mod tests;
 
 pub(crate) use done::on_offer_done;
 use done::{DoneJobs, Hashed};
-use incoming::{Incoming, say_have};
+use incoming::Incoming;
 
 /// Pause between two rounds of offers.
 const OFFER_EVERY: Duration = Duration::from_millis(250);
@@ -119,7 +119,7 @@ pub(crate) struct Handoff {
     sweep_at: Duration,
     /// Since when some copy is not known to be at its owner.
     unsettled_since: Option<Duration>,
-    incoming: Incoming,
+    pub(crate) incoming: Incoming,
     open: BTreeMap<(JobId, NodeId), OpenOffer>,
     confirmed: BTreeMap<(JobId, NodeId), Confirmed>,
     /// Jobs that are done, if in this view all owners have confirmed the entries that this node
@@ -435,39 +435,6 @@ impl Handoff {
         }
     }
 
-    /// A holder says what it has of what this node owns.
-    pub(crate) fn on_offer(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        from: NodeId,
-        job: JobId,
-        round: u64,
-        held: Vec<EdgeCoverage>,
-    ) {
-        if !facts.members.is_reachable(from) {
-            // The peer would receive neither answer nor fetch. It offers again later.
-            return;
-        }
-        say_have(facts, out, from, job, round, &held, true);
-        self.incoming.offered(facts, out, from, job, round, held);
-    }
-
-    /// An entry arrives for which a client waits.
-    pub(crate) fn give_way(&mut self, facts: &Facts) {
-        self.incoming.give_way(facts.now);
-    }
-
-    /// The peer has sent everything for a fetch.
-    pub(crate) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
-        self.incoming.on_fetched(facts, out, job, round);
-    }
-
-    /// Continues a fetch once everything that came is durable.
-    pub(crate) fn go_on_fetching(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        self.incoming.go_on(facts, out, job);
-    }
-
     /// An owner confirms what it has. If that is new, returns the slots whose copies here may be
     /// dropped.
     pub(crate) fn on_have(&mut self, facts: &Facts, from: NodeId, have: Have) -> Option<SlotSet> {
@@ -586,21 +553,15 @@ impl Handoff {
         self.done.other.clear();
     }
 
-    pub(crate) fn forget(&mut self, job: JobId) {
-        self.incoming.forget(job);
-        self.settled.remove(&job);
-        self.told.retain(|(other, _)| *other != job);
-        self.confirmed.retain(|(other, _), _| *other != job);
-        self.open.retain(|(other, _), _| *other != job);
-    }
-
-    pub(crate) fn forget_parts(&mut self, parts: &BTreeSet<JobId>) {
-        for part in parts {
-            self.incoming.forget(*part);
-            self.settled.remove(part);
+    /// Jobs, written parts or kept results were dropped.
+    pub(crate) fn forget(&mut self, jobs: &BTreeSet<JobId>) {
+        for job in jobs {
+            self.incoming.forget(*job);
+            self.settled.remove(job);
         }
-        self.confirmed.retain(|(part, _), _| !parts.contains(part));
-        self.open.retain(|(part, _), _| !parts.contains(part));
+        self.told.retain(|(job, _)| !jobs.contains(job));
+        self.confirmed.retain(|(job, _), _| !jobs.contains(job));
+        self.open.retain(|(job, _), _| !jobs.contains(job));
     }
 
     /// Entries still to move, per job and owner.

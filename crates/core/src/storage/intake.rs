@@ -99,7 +99,7 @@ fn is_too_late(facts: &Facts, entry: &Entry) -> bool {
 /// Whether a verdict has given the entry's number to another content.
 pub(crate) fn is_overruled(facts: &Facts, head: &EntryHead) -> bool {
     let EntryKey { job, edge, number } = head.key;
-    let winner = facts.jobs.get(job).and_then(|log| log.stream().verdicts.get(&(edge, number)));
+    let winner = facts.jobs.stream(job).verdicts.get(&(edge, number));
     winner.is_some_and(|winner| !winner.admits(content_of(head)))
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn manifest(
     let done = matches!(job_entry(&entry), Some(JobEntry::Manifest(Manifest::Done { .. })));
     let holds = facts.ledger.job(job).is_some_and(|held| held.has_batches());
     // A holder of a load would log the manifest again and again, each time after it has handed it off.
-    let has_it = job.is_load() && facts.jobs.get(job).is_some_and(JobLog::is_done);
+    let has_it = job.is_load() && facts.jobs.is_done(job);
     let holds_spec = facts.jobs.get(job).is_some_and(JobLog::holds_spec);
     let needed = (coordinates || holds || holds_spec) && !has_it;
     (done && needed).then_some(Offered { from, entry, bytes, moved: true, unanswered: true })

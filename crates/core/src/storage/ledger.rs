@@ -168,6 +168,18 @@ impl Ledger {
         self.jobs.get(&job).and_then(|held| held.edge(edge))
     }
 
+    /// The durable entries of some batches that speak for any of the wanted slots.
+    pub(crate) fn located(&self, job: JobId, wanted: &EdgeCoverage) -> Vec<Located> {
+        let Some(held) = self.edge(job, wanted.edge) else { return Vec::new() };
+        let key = |number| EntryKey { job, edge: wanted.edge, number };
+        held.wanted(wanted).map(|(number, record, slots)| (key(number), record, slots)).collect()
+    }
+
+    /// Whether the specification of a job is here, or on its way to the disk.
+    pub(crate) fn has_spec(&self, job: JobId) -> bool {
+        self.edge(job, Edge::JOB).is_some_and(|log| !log.slots(JobEntry::SPEC, false).is_empty())
+    }
+
     /// Those of these parts of a job that are not here.
     pub(crate) fn missing(&self, job: JobId, wanted: Vec<EdgeCoverage>) -> Vec<EdgeCoverage> {
         self.job(job).map(|held| held.missing(&wanted)).unwrap_or(wanted)
@@ -281,11 +293,11 @@ impl Ledger {
     pub(crate) fn release(&mut self, out: &mut Outbox, job: JobId, slots: SlotSet) {
         self.handoffs += u64::from(slots.contains_all(SlotSet::META));
         let held = self.job_mut(job);
-        let before = BTreeSet::from_iter(held.block_groups(job));
+        let mut gone = BTreeSet::new();
+        gone.extend(held.block_groups(job));
         held.drop_slots(slots);
-        before
-            .difference(&held.block_groups(job).collect())
-            .for_each(|group| out.effect(Effect::Forget(*group)));
+        held.block_groups(job).for_each(|group| _ = gone.remove(&group));
+        gone.into_iter().for_each(|group| out.effect(Effect::Forget(group)));
     }
 
     /// The tombstone that gives way to the one of `newest`, if a limit is exceeded.
@@ -406,8 +418,7 @@ impl Ledger {
     pub(crate) fn complete(&mut self, out: &mut Outbox, job: JobId) {
         self.job_mut(job).complete();
         self.pressing.remove(&(false, job));
-        let of_batches = |key: &EntryKey| key.job == job && key.edge.is_upload();
-        let waiting = self.waiting.extract_if(.., |key, _| of_batches(key));
+        let waiting = self.waiting.extract_if(.., |key, _| key.job == job && key.edge.is_upload());
         for (key, waiting) in waiting {
             for (to, _) in waiting {
                 out.send(to, PeerMessage::NotStored { key, reason: NotStored::Ended });

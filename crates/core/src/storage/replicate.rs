@@ -1,8 +1,8 @@
 //! Replication: an entry is done when each of its deltas is fsynced in W failure domains: nodes, or zones.
 //!
 //! There is no primary: any node that has an entry sends it to the owners of its slots and counts
-//! their answers. When an owner dies, the next node of the list takes its place. Copies are counted
-//! by (node, log): a node that lost its disk has lost what it acknowledged.
+//! their answers. When an owner dies, the next node of the list takes its place. Only the copies in a
+//! node's present log count: a node that lost its disk has lost what it acknowledged.
 //!
 //! Invariants: each outstanding entry is kept under its own name, and has an asker. At most one of these is a
 //! coordinator.
@@ -19,12 +19,12 @@ use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
-use cortado_protocol::{Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
+use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::{DONE, SEALED, dropped};
-use crate::outbox::Outbox;
+use crate::outbox::{Outbox, outcome_of};
 use crate::storage::ledger::index::without_age;
 
 /// Time after which replication of an entry fails with `Unavailable`.
@@ -32,13 +32,20 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(8);
 /// Time after which an entry is sent again to an owner that has not answered.
 const RESEND_AFTER: Duration = Duration::from_secs(2);
 
+const EXPIRING: &str =
+    "the job's time to live was over at some members; whether it is gone is being decided";
+const REFILLING: &str = "waiting for replicas: a member is being refilled, and another does not answer; \
+    start it, or cortado forget";
+
 /// The receiver of the outcome.
 #[derive(Debug, Clone)]
 pub(crate) enum Asker {
-    /// A client's batch: its tickets and the number of rejected rows.
-    Batch { tickets: Vec<u64>, rejected: u32 },
-    /// A client's block: the tickets of its requests.
-    Block(Vec<u64>),
+    /// A client's batch: its ticket and the number of rejected rows.
+    Batch { ticket: u64, rejected: u32 },
+    /// A client's block, with the ticket of its request.
+    Block(u64),
+    /// Nobody waits for the outcome.
+    Nobody,
     /// The coordinator that wrote the entry, or its worker.
     Coordinator,
 }
@@ -48,7 +55,7 @@ pub(crate) type Failed = (EntryKey, ClientError);
 
 struct Outstanding {
     entry: Entry,
-    copies: BTreeMap<NodeId, (LogId, SlotSet)>,
+    copies: BTreeMap<NodeId, SlotSet>,
     sent: BTreeMap<NodeId, SlotSet>,
     /// A restore may send an entry that the coordinator writes again meanwhile.
     askers: Vec<Asker>,
@@ -83,7 +90,7 @@ impl Outstanding {
     /// Fewest copies of any slot of the entry.
     fn fewest_copies(&self) -> u8 {
         let slots = self.entry.head.slots;
-        let copies = |slot| self.copies.values().filter(|(_, set)| set.contains(slot)).count();
+        let copies = |slot| self.copies.values().filter(|set| set.contains(slot)).count();
         slots.iter().map(copies).min().unwrap_or(0) as u8
     }
 
@@ -94,25 +101,36 @@ impl Outstanding {
         if !key.edge.is_publisher() || self.copies.keys().all(|node| facts.vouches(*node)) {
             return false;
         }
-        let has =
-            |node: &NodeId, slot| self.copies.get(node).is_some_and(|(_, set)| set.contains(slot));
+        let has = |node: &NodeId, slot| self.copies.get(node).is_some_and(|set| set.contains(slot));
         let placement = facts.placement(key.job);
         slots.iter().any(|slot| {
             let vouching =
                 self.copies.keys().filter(|node| facts.vouches(**node) && has(node, slot));
-            let lacks_owner = || {
-                placement
-                    .by_owner
-                    .iter()
-                    .any(|(owner, own)| own.contains(slot) && !has(owner, slot))
-            };
+            let lacks = |(owner, own): &(NodeId, SlotSet)| own.contains(slot) && !has(owner, slot);
+            let lacks_owner = || placement.by_owner.iter().any(lacks);
             !facts.suffice(vouching.copied()) && (facts.misses_too_many() || lacks_owner())
         })
     }
 
     fn is_durable(&self, facts: &Facts) -> bool {
-        let copies = Vec::from_iter(self.copies.iter().map(|(node, (_, slots))| (*node, *slots)));
+        let copies = Vec::from_iter(self.copies.iter().map(|(node, slots)| (*node, *slots)));
         facts.map.safe_slots(&copies, facts.first_min_copies()).contains_all(self.entry.head.slots)
+    }
+
+    /// Why the entry is not done, as a sentence.
+    fn obstacle(&self, facts: &Facts) -> String {
+        let (copies, needed) = (self.fewest_copies(), facts.written_copies().min_copies);
+        match self.lack {
+            _ if let Err(reason) = facts.replicas_suffice() => reason.to_string(),
+            _ if self.expiring => EXPIRING.to_owned(),
+            Some(NotStored::Full) => "disk full: free space on the nodes".to_owned(),
+            Some(lack) => format!("a node takes no batches: {}", lack.lack().unwrap_or_default()),
+            None if self.is_durable(facts) => REFILLING.to_owned(),
+            None if copies >= needed => {
+                format!("waiting for replicas: the copies are in fewer than {needed} zones")
+            }
+            None => format!("waiting for replicas: {copies} of {needed}"),
+        }
     }
 
     /// Whether so many owners have full disks that the others can't make the entry durable.
@@ -120,7 +138,7 @@ impl Outstanding {
         let placement = facts.placement(self.entry.head.key.job);
         let with_room = placement.by_owner.iter().copied();
         let with_room = with_room.filter(|(owner, _)| !facts.peers.full.contains(owner));
-        let stored = self.copies.iter().map(|(node, (_, slots))| (*node, *slots));
+        let stored = self.copies.iter().map(|(node, slots)| (*node, *slots));
         let possible = Vec::from_iter(with_room.chain(stored));
         let safe = facts.map.safe_slots(&possible, facts.first_min_copies());
         !safe.contains_all(self.entry.head.slots)
@@ -249,13 +267,13 @@ impl Replicator {
         }
     }
 
-    /// A node has an entry, for these slots, in this log. Once W nodes have all of it, answers the
+    /// A node has an entry, for these slots. Once W nodes have all of it, answers the
     /// clients of a batch, and returns the entry and whether a coordinator wrote it.
     pub(crate) fn stored(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
-        (from, log): (NodeId, LogId),
+        from: NodeId,
         (key, slots): (EntryKey, SlotSet),
     ) -> Option<(Entry, bool)> {
         if from == facts.config.node && facts.would_acknowledge_unseen() {
@@ -263,8 +281,8 @@ impl Replicator {
         }
         let name = self.find(key, slots)?;
         let outstanding = self.outstanding.get_mut(&name)?;
-        let copies = outstanding.copies.entry(from).or_insert((log, SlotSet::EMPTY));
-        copies.1 = copies.1.or(slots);
+        let copies = outstanding.copies.entry(from).or_default();
+        *copies = copies.or(slots);
         if !outstanding.is_durable(facts) || outstanding.may_miss_seal(facts) {
             return None;
         }
@@ -273,11 +291,13 @@ impl Replicator {
             (done.fewest_copies(), facts.written_copies().replicas, false);
         for asker in done.askers {
             match asker {
-                Asker::Batch { tickets, rejected } => {
-                    let outcome = BatchOutcome::Durable { copies, replicas, rejected };
-                    out.settle_batches(key, &tickets, &outcome);
-                }
-                Asker::Block(tickets) => reply(out, &tickets, &ClientResponse::Accepted),
+                Asker::Batch { ticket, rejected } => out.settle_batch(
+                    key,
+                    ticket,
+                    BatchOutcome::Durable { copies, replicas, rejected },
+                ),
+                Asker::Block(ticket) => out.reply(ticket, ClientResponse::Accepted),
+                Asker::Nobody => {}
                 Asker::Coordinator => is_of_coordinator = true,
             }
         }
@@ -371,28 +391,7 @@ impl Replicator {
         out: &mut Outbox,
         key: EntryKey,
     ) -> Option<Failed> {
-        let outstanding = self.outstanding_of(key)?;
-        let needed = facts.written_copies().min_copies;
-        let reason = match (facts.replicas_suffice(), outstanding.lack) {
-            (Err(reason), _) => reason.to_string(),
-            (Ok(()), _) if outstanding.expiring => {
-                "the job's time to live was over at some members; whether it is gone is being \
-                     decided"
-                    .to_owned()
-            }
-            (Ok(()), Some(NotStored::Full)) => "disk full: free space on the nodes".to_owned(),
-            (Ok(()), Some(lack)) => {
-                let lack = lack.lack().unwrap_or_default();
-                format!("a node takes no batches: {lack}")
-            }
-            (Ok(()), None) if outstanding.is_durable(facts) => {
-                "waiting for replicas: a member is being refilled, and another does not answer; start it, or cortado forget".to_owned()
-            }
-            (Ok(()), None) if outstanding.fewest_copies() >= needed => { format!("waiting for replicas: the copies are in fewer than {needed} zones") }
-(Ok(()), None) => {
-                format!("waiting for replicas: {} of {needed}", outstanding.fewest_copies())
-            }
-        };
+        let reason = self.outstanding_of(key)?.obstacle(facts);
         self.fail(out, key, ClientError::unavailable(reason))
     }
 
@@ -433,20 +432,12 @@ impl Replicator {
 /// Answers the clients of a batch. Returns an entry of a coordinator.
 fn failed(out: &mut Outbox, key: EntryKey, asker: Asker, error: ClientError) -> Option<Failed> {
     match asker {
-        Asker::Batch { tickets, .. } => {
-            out.refuse_batches(key, &tickets, &error);
-            None
-        }
-        Asker::Block(tickets) => {
-            reply(out, &tickets, &ClientResponse::Error(error));
-            None
-        }
-        Asker::Coordinator => Some((key, error)),
+        Asker::Batch { ticket, .. } => out.settle_batch(key, ticket, outcome_of(error)),
+        Asker::Block(ticket) => out.reply(ticket, ClientResponse::Error(error)),
+        Asker::Nobody => {}
+        Asker::Coordinator => return Some((key, error)),
     }
-}
-
-fn reply(out: &mut Outbox, tickets: &[u64], response: &ClientResponse) {
-    tickets.iter().for_each(|ticket| out.reply(*ticket, response.clone()));
+    None
 }
 
 /// Refuses an entry that is too long for a record or a message. The error says what the entry was
@@ -494,14 +485,14 @@ mod tests {
             let key = EntryKey { job: JobId(1), edge: Edge::table(0), number: 0 };
             let delta = (Slot(0), Bytes::from_static(b"delta"));
             let entry = Entry::new(key, Source::default(), SlotSet::first(1), &[delta]);
-            let asker = Asker::Batch { tickets: vec![7], rejected: 0 };
+            let asker = Asker::Batch { ticket: 7, rejected: 0 };
             assert!(replicator.replicate(&facts, &mut out, entry, asker).is_none());
             Self { facts, out, replicator, key }
         }
 
         /// A node has it; returns whether it is durable now.
         fn stored(&mut self, name: &str) -> bool {
-            let (holder, slots) = ((node(name), LogId(1)), (self.key, SlotSet::first(1)));
+            let (holder, slots) = (node(name), (self.key, SlotSet::first(1)));
             self.replicator.stored(&self.facts, &mut self.out, holder, slots).is_some()
         }
 
@@ -539,8 +530,7 @@ mod tests {
             assert!(replicator.replicate(facts, out, entry, Asker::Coordinator).is_none());
             if is_stored {
                 let told = ["b", "c"].map(|name| {
-                    let holder = (node(name), LogId(1));
-                    Some(replicator.stored(facts, out, holder, (*key, SlotSet::first(1)))?.1)
+                    Some(replicator.stored(facts, out, node(name), (*key, SlotSet::first(1)))?.1)
                 });
                 assert_eq!(told, [None, Some(true)]);
             } else {
@@ -561,7 +551,7 @@ mod tests {
         bench.facts.ledger.forget(job, proof);
         let entry =
             Entry::new(EntryKey { job, ..bench.key }, Source::default(), SlotSet::first(1), &[]);
-        let asker = Asker::Batch { tickets: vec![7], rejected: 0 };
+        let asker = Asker::Batch { ticket: 7, rejected: 0 };
         let Bench { facts, out, replicator, .. } = &mut bench;
         assert!(replicator.replicate(facts, out, entry, asker).is_none());
         let refused = BatchOutcome::Refused(dropped(job, Reason::Deleted));

@@ -9,7 +9,7 @@
 //! record and waits for peers to replace it, but no peer knows what this node has promised. Tombstones are
 //! divided among 64 files, so a new one rewrites few others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_catalog::Journal;
@@ -65,9 +65,9 @@ pub(crate) struct Question {
 /// The changed files, and the actions that wait for them.
 #[derive(Default)]
 pub(crate) struct StateFiles {
-    dirty: BTreeSet<StateFile>,
-    next: BTreeMap<StateFile, Vec<Then>>,
-    under_way: BTreeMap<u64, (StateFile, Vec<Then>)>,
+    dirty: BTreeMap<StateFile, Vec<Then>>,
+    /// In the order of their tickets.
+    under_way: Vec<(u64, StateFile, Vec<Then>)>,
     /// What the files of the catalog have.
     journals: BTreeMap<StateFile, Journal>,
 }
@@ -75,29 +75,23 @@ pub(crate) struct StateFiles {
 impl StateFiles {
     /// Marks a file as changed; `then` follows once it is on disk.
     pub(crate) fn save(&mut self, file: StateFile, then: Option<Then>) {
-        self.dirty.insert(file);
-        self.next.entry(file).or_default().extend(then);
+        self.dirty.entry(file).or_default().extend(then);
     }
 
     /// Returns `then` if the file on disk is up to date. If it is being written, `then` follows that.
     pub(crate) fn once_saved(&mut self, file: StateFile, then: Then) -> Option<Then> {
-        if self.dirty.contains(&file) {
-            self.next.entry(file).or_default().push(then);
-            return None;
-        }
-        match self.under_way.values_mut().rfind(|(other, _)| *other == file) {
-            Some((_, thens)) => thens.push(then),
+        let written = self.under_way.iter_mut().rfind(|(_, other, _)| *other == file);
+        match self.dirty.get_mut(&file).or(written.map(|(.., thens)| thens)) {
+            Some(thens) => thens.push(then),
             None => return Some(then),
         }
         None
     }
 
-    /// The changed files that are to be written now.
-    pub(crate) fn take_due(&mut self) -> BTreeSet<StateFile> {
-        let changed = std::mem::take(&mut self.dirty).into_iter();
-        let (later, due) = changed.partition(|file| file.is_large() && self.is_under_way(*file));
-        self.dirty = later;
-        due
+    /// The changed files that are to be [written](Self::write) now.
+    pub(crate) fn due(&self) -> Vec<StateFile> {
+        let changed = self.dirty.keys().copied();
+        changed.filter(|file| !(file.is_large() && self.is_under_way(*file))).collect()
     }
 
     /// What the next write of a file of the catalog may build on. The shell may skip a write that is under way.
@@ -111,21 +105,23 @@ impl StateFiles {
     /// Passes a file that is due to the shell.
     pub(crate) fn write(&mut self, out: &mut Outbox, file: StateFile, offset: usize, bytes: Bytes) {
         let ticket = out.fresh_id();
-        let thens = self.next.remove(&file).unwrap_or_default();
-        self.under_way.insert(ticket, (file, thens));
+        self.under_way.push((ticket, file, self.dirty.remove(&file).unwrap_or_default()));
         out.effect(Effect::Save { ticket, file, offset, bytes });
     }
 
     fn is_under_way(&self, file: StateFile) -> bool {
-        self.under_way.values().any(|(other, _)| *other == file)
+        self.under_way.iter().any(|(_, other, _)| *other == file)
     }
 
     /// The version of a file with this ticket, or a newer one, is on disk: returns the actions that
     /// waited for it.
     pub(crate) fn saved(&mut self, ticket: u64) -> Vec<Then> {
-        let Some(&(file, _)) = self.under_way.get(&ticket) else { return Vec::new() };
-        let over = self.under_way.extract_if(..=ticket, |_, (other, _)| *other == file);
-        over.flat_map(|(_, (_, thens))| thens).collect()
+        let Some(at) = self.under_way.iter().position(|(own, ..)| *own == ticket) else {
+            return Vec::new();
+        };
+        let file = self.under_way[at].1;
+        let over = self.under_way.extract_if(..=at, |(_, other, _)| *other == file);
+        over.flat_map(|(.., thens)| thens).collect()
     }
 }
 
@@ -135,7 +131,7 @@ mod tests {
     use crate::outbox::Out;
 
     fn flush(state_files: &mut StateFiles, out: &mut Outbox) -> Vec<(u64, StateFile)> {
-        for file in state_files.take_due() {
+        for file in state_files.due() {
             state_files.write(out, file, 0, Bytes::new());
         }
         let saved = |out| match out {

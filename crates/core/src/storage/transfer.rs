@@ -41,8 +41,8 @@ struct Open {
 pub(crate) struct Transfers {
     /// Fetches of each peer, the next one first.
     waiting: BTreeMap<NodeId, VecDeque<Open>>,
-    /// Those for which entries are being read.
-    reading: BTreeMap<NodeId, Vec<Open>>,
+    /// Those of all peers for which entries are being read.
+    reading: Vec<Open>,
 }
 
 impl Transfers {
@@ -74,13 +74,13 @@ impl Transfers {
     ) -> Vec<Fetch> {
         let mut ended = Vec::new();
         let Some(waiting) = self.waiting.get_mut(&peer) else { return ended };
-        let reading = self.reading.entry(peer).or_default();
-        room.taken += reading.iter().map(|open| open.bytes).sum::<usize>();
+        let reading = self.reading.iter().filter(|open| open.fetch.from == peer);
+        room.taken += reading.map(|open| open.bytes).sum::<usize>();
         while let Some(mut open) = waiting.pop_front() {
             let entries = open.next(facts, &mut room);
             if !entries.is_empty() {
                 out.run(Task::Excerpts(entries), Purpose::Fetch(open.fetch));
-                reading.push(open);
+                self.reading.push(open);
             } else if open.wanted.is_empty() || open.left == 0 {
                 ended.push(open.fetch);
             } else {
@@ -91,17 +91,13 @@ impl Transfers {
         if waiting.is_empty() {
             self.waiting.remove(&peer);
         }
-        if reading.is_empty() {
-            self.reading.remove(&peer);
-        }
         ended
     }
 
     /// Entries were read: sends those for which the link still has room. The others are read again.
     pub(crate) fn send(&mut self, out: &mut Outbox, fetch: Fetch, output: TaskOutput, room: Room) {
-        let Some(reading) = self.reading.get_mut(&fetch.from) else { return };
-        let Some(at) = reading.iter().position(|open| open.fetch == fetch) else { return };
-        let mut open = reading.swap_remove(at);
+        let Some(at) = self.reading.iter().position(|open| open.fetch == fetch) else { return };
+        let mut open = self.reading.swap_remove(at);
         let asked = std::mem::take(&mut open.reading);
         open.bytes = 0;
         match output {
@@ -116,7 +112,7 @@ impl Transfers {
     /// The peer can't be reached, or was restarted: drops its fetches.
     pub(crate) fn give_up(&mut self, peer: NodeId) {
         self.waiting.remove(&peer);
-        self.reading.remove(&peer);
+        self.reading.retain(|open| open.fetch.from != peer);
     }
 }
 

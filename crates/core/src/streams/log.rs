@@ -1,7 +1,7 @@
 //! A stream's own entries: its publishers, its schema sets, and whether it is to end.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use cortado_protocol::backup::Heritage;
 use cortado_protocol::limits::MEMBERS;
@@ -83,6 +83,9 @@ pub struct StreamLog {
     /// The same of the conflicts.
     pub acknowledged_conflicts: LateTimes,
 }
+
+/// That of a job which is no stream.
+pub(crate) static NO_STREAM: LazyLock<StreamLog> = LazyLock::new(StreamLog::default);
 
 impl StreamLog {
     /// Whether its webhooks wait after a restore.

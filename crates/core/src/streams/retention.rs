@@ -221,7 +221,7 @@ impl Retention {
             let due = if is_crowded(*job) {
                 waiting.pop_back()
             } else {
-                waiting.front().is_some_and(|(at, _)| now >= *at).then(|| waiting.pop_front())?
+                waiting.pop_front_if(|(at, _)| now >= *at)
             };
             Some((*job, due?.1))
         });
@@ -230,10 +230,9 @@ impl Retention {
 
     /// The ledger follows the floors of this time, so it must not go back to earlier ones.
     pub(crate) fn stop_lingering(&mut self, job: JobId, before_ms: i64) {
-        self.lingering
-            .get_mut(&job)
-            .into_iter()
-            .for_each(|waiting| waiting.retain(|(_, floors)| floors.before_ms > before_ms));
+        if let Some(waiting) = self.lingering.get_mut(&job) {
+            waiting.retain(|(_, floors)| floors.before_ms > before_ms);
+        }
         self.lingering.retain(|_, waiting| !waiting.is_empty());
     }
 
@@ -298,17 +297,12 @@ impl Retention {
 
     /// The content of the file. The votes follow as a second value, if there are any.
     pub(crate) fn encode(&self) -> Bytes {
-        match self.votes.is_empty() {
-            true => frame::to_postcard(&self.streams),
-            false => frame::to_postcard(&(&self.streams, &self.votes)),
-        }
+        frame::to_postcard_with_tail(&self.streams, &self.votes)
     }
 
     /// Reads the file.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, frame::FrameError> {
-        let without_votes =
-            |_| frame::from_postcard(bytes).map(|streams| (streams, BTreeMap::new()));
-        let (streams, votes) = frame::from_postcard(bytes).or_else(without_votes)?;
+        let (streams, votes) = frame::with_optional_tail(bytes)?;
         Ok(Self { streams, votes, ..Self::default() })
     }
 }

@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use cortado_engine::blocks::{StoredBatch, in_memory};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::entry::{Edge, Entry, EntryKey};
 use cortado_protocol::limits::{BATCHES, SLOTS};
 use cortado_protocol::part::Wanted;
+use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, SlotSet, client_key};
 
@@ -60,16 +61,13 @@ pub(crate) fn serve(
     wanted: Vec<Wanted>,
 ) {
     let first = wanted.first().and_then(|blocks| Some((blocks.part, blocks.first()?.0)));
-    let located = wanted.iter().enumerate().filter(|(_, blocks)| blocks.part.is_part()).flat_map(
-        |(at, blocks)| {
-            let numbers = [(Edge::table(0), blocks.numbers.clone())];
-            facts
-                .located(blocks.part, numbers.iter(), SlotSet::first(SLOTS))
-                .into_iter()
-                .map(move |located| (at, located))
-        },
-    );
-    let blocks = Vec::from_iter(located.take(BLOCKS));
+    let located = |(at, blocks): (usize, &Wanted)| {
+        let (slots, coverage) = (SlotSet::first(SLOTS), blocks.numbers.clone());
+        let wanted = EdgeCoverage { edge: Edge::table(0), slots, coverage };
+        facts.ledger.located(blocks.part, &wanted).into_iter().map(move |located| (at, located))
+    };
+    let of_parts = wanted.iter().enumerate().filter(|(_, blocks)| blocks.part.is_part());
+    let blocks = Vec::from_iter(of_parts.flat_map(located).take(BLOCKS));
     if blocks.first().map(|(_, (key, ..))| (key.job, key.number)) != first {
         return on_read(out, origin, TaskOutput::Unreadable(Vec::new()));
     }
@@ -80,12 +78,9 @@ pub(crate) fn serve(
 }
 
 pub(crate) fn on_read(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    let (response, tail) = match output {
-        TaskOutput::Loaded(pieces) => (ClientResponse::Chunk, pieces),
-        TaskOutput::Failed(why) => (ClientResponse::error(ErrorKind::Forbidden, why), Bytes::new()),
-        _ => {
-            (ClientResponse::error(ErrorKind::NotFound, "this node lacks the block"), Bytes::new())
-        }
-    };
-    out.answer(origin, response, tail);
+    match output {
+        TaskOutput::Loaded(pieces) => out.answer(origin, ClientResponse::Chunk, pieces),
+        TaskOutput::Failed(why) => out.refuse(origin, ClientError::forbidden(why)),
+        _ => out.refuse(origin, ClientError::not_found("this node lacks the block")),
+    }
 }

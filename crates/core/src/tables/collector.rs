@@ -41,8 +41,8 @@ pub(crate) struct Collection {
 
 impl Collector {
     pub(crate) fn look(&mut self, facts: &Facts) -> Option<Collection> {
-        let state = facts.catalog.state().filter(|_| facts.now >= self.look_at)?;
-        self.look_at = facts.now + LOOK_EVERY;
+        let state =
+            facts.catalog.state().filter(|_| facts.take_turn(&mut self.look_at, LOOK_EVERY))?;
         let (unlisted, leases) = (self.unlisted(facts, state), state.leases());
         let closed = unlisted.iter().filter(|part| !leases.is_open(part.version()));
         self.garbage = closed

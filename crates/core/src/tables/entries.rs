@@ -57,11 +57,8 @@ impl Reassembly {
         facts: &Facts,
         fragment: &Fragment,
     ) -> Result<Option<Entry>, ClientError> {
-        let unavailable = |why| ClientError::unavailable(why);
-        let state = facts
-            .catalog
-            .state()
-            .ok_or_else(|| unavailable("the catalog has not begun".to_owned()))?;
+        let not_begun = || ClientError::unavailable("the catalog has not begun");
+        let state = facts.catalog.state().ok_or_else(not_begun)?;
         facts.replicas_suffice()?;
         let refused = || ClientError::bad_input("this is no entry of a restore");
         if fragment.len > ENTRY_BYTES {
@@ -69,7 +66,9 @@ impl Reassembly {
         }
         let waiting: usize = self.0.values().map(|(_, begun)| begun.capacity()).sum();
         if fragment.offset == 0 && waiting + fragment.len > WAITING_BYTES {
-            return Err(unavailable("the node is busy with other entries of a restore".to_owned()));
+            return Err(ClientError::unavailable(
+                "the node is busy with other entries of a restore",
+            ));
         }
         let mut begun = self
             .0

@@ -47,9 +47,10 @@ impl Fetching {
             let message = "the request names no block";
             return out.reply(ticket, ClientResponse::error(ErrorKind::BadInput, message));
         };
-        let (placement, mut sources) = (facts.placement(first.job), Vec::from_iter(facts.others()));
-        sources.sort_by_key(|node| placement.slots_of(*node).contains(slot));
-        sources.push(facts.config.node);
+        let placement = facts.placement(first.job);
+        let (owners, mut sources): (Vec<_>, Vec<_>) =
+            facts.others().partition(|node| placement.slots_of(*node).contains(slot));
+        sources.extend(owners.into_iter().chain([facts.config.node]));
         let (id, asked_at, since) = (out.fresh_id(), facts.now, facts.now);
         self.0.insert(id, Search { ticket, asked, first, sources, unanswered: 0, asked_at, since });
         self.ask_next(facts, out, id);
@@ -110,14 +111,13 @@ fn first_of(request: &ClientRequest) -> Option<(EntryKey, Slot)> {
 
 fn not_found(facts: &Facts, EntryKey { job, edge, number }: EntryKey) -> ClientResponse {
     let may_be_over = edge == Edge::JOB && JobEntry::is_of_publisher(number);
-    let views = facts.jobs.get(job).filter(|_| edge == Edge::JOB).map(|log| &log.stream().views);
+    let mut needless = facts.jobs.stream(job).views.needless_entries();
     if facts.retention.floors(job).is_some_and(|floors| may_be_over || floors.is_gone(edge, number))
-        || views.is_some_and(|views| views.needless_entries().any(|needless| needless >= number))
+        || edge == Edge::JOB && needless.any(|needless| needless >= number)
     {
         let message = "a stream was compacted before the backup had read it";
         return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.with(message));
     }
-
     if facts.is_garbage(job) {
         let message = "a part of a table was deleted before the statement had read it";
         return ClientResponse::error(ErrorKind::Conflict, SqlState::SERIALIZATION.with(message));

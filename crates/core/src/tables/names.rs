@@ -46,26 +46,23 @@ fn of_stream(job: JobId, log: &JobLog) -> Option<Name> {
 /// What the log of a stream says, as far as this node's copy of the catalog lacks it.
 pub fn unreported(facts: &Facts, job: JobId) -> Vec<Name> {
     let is_behind = |id, state| listed(facts, id).is_none_or(|known| known.state < state);
-    let (log, mut names) = (facts.jobs.get(job), Vec::new());
-    if let Some((log, stream)) = log.and_then(|log| Some((log, of_stream(job, log)?))) {
+    let (views, mut names) = (&facts.jobs.stream(job).views, Vec::new());
+    if let Some(stream) = facts.jobs.get(job).and_then(|log| of_stream(job, log)) {
         let is_renamed = listed(facts, stream.id)
             .is_some_and(|known| known.state.has_data() && known.version < stream.version);
         names.extend((is_renamed || is_behind(stream.id, stream.state)).then(|| stream.clone()));
-        let views = log.stream().views.current();
-        let new = views
-            .filter(|view| is_behind(NameId { stream: job, view: Some(view.id) }, NameState::Live));
+        let is_new = |view| is_behind(NameId { stream: job, view: Some(view) }, NameState::Live);
+        let new = views.current().filter(|view| is_new(view.id));
         names.extend(new.map(|view| stream.of_view(view.id, &view.spec.name, NameState::Live)));
     }
     let is_gone = |name: &&Name| match name.id.view {
         _ if name.state == NameState::Dropped => false,
         None => facts.ledger.is_forgotten(job),
         // The catalog learns of the end of a view and of its successor at once.
-        Some(view) => log.map(|log| &log.stream().views).is_some_and(|views| {
-            views.is_gone(view)
-                && views
-                    .heir(view)
-                    .is_none_or(|heir| views.get(heir).is_some() || views.is_gone(heir))
-        }),
+        Some(view) => {
+            let is_known = |heir| views.get(heir).is_some() || views.is_gone(heir);
+            views.is_gone(view) && views.heir(view).is_none_or(is_known)
+        }
     };
     let known = facts.catalog.state().into_iter().flat_map(|state| state.names_of(job));
     // A view gives its name up before the one that replaces it takes that name.
@@ -135,8 +132,7 @@ pub(crate) fn defined_by(facts: &Facts, job: JobId, number: u64) -> Option<NameI
 
 /// Why a definition that was written and reported does not count. A view can try again with another id.
 pub(crate) fn loss(facts: &Facts, id: NameId) -> Option<Conflict> {
-    let brief = facts.jobs.get(id.stream).and_then(|log| log.brief.as_ref());
-    is_dropped(facts, id).then(|| match (id.view, brief) {
+    is_dropped(facts, id).then(|| match (id.view, facts.jobs.brief(id.stream)) {
         (None, Some(brief)) => Conflict::Exists(brief.plan_name().to_owned()),
         _ => Conflict::Overtaken,
     })

@@ -100,10 +100,9 @@ impl Upkeep {
 
     /// Keeps the parts of the queries that take long. A detached one has no session for that.
     fn leases(&mut self, facts: &Facts) -> Vec<(JobId, Duty)> {
-        if facts.now < self.renew_at {
+        if !facts.take_turn(&mut self.renew_at, RENEW_EVERY) {
             return Vec::new();
         }
-        self.renew_at = facts.now + RENEW_EVERY;
         let reading = facts.jobs.iter().filter_map(|(job, log)| {
             let tables = log.plan.as_ref().filter(|_| log.ended().is_none())?.plan.stored();
             let newest = tables
@@ -133,13 +132,10 @@ impl Upkeep {
 /// What a load needs if it is done, and not committed.
 pub(crate) fn of_done(facts: &Facts, load: JobId) -> Option<Duty> {
     let log = facts.jobs.get(load).filter(|_| facts.is_uncommitted(load))?;
-    match log.is_manifest_confirmed {
-        true => Some(Duty::Change(Change::Commit(load))),
-        false => log
-            .manifest()
-            .cloned()
-            .map(|manifest| Duty::Record(JobEntry::Manifest(manifest).into())),
-    }
+    Some(match log.is_manifest_confirmed {
+        true => Duty::Change(Change::Commit(load)),
+        false => Duty::Record(JobEntry::Manifest(log.manifest()?.clone()).into()),
+    })
 }
 
 fn of_streams(facts: &Facts, state: &State) -> impl Iterator<Item = (JobId, Duty)> {

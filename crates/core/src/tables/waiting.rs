@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cortado_catalog::Change;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::Transaction;
-use cortado_protocol::catalog::{CatalogRequest, NameId};
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::catalog::{CatalogRequest, NameId, Transaction};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::rights::Caller;
 
 use super::{requests, surroundings};
@@ -91,25 +89,20 @@ impl Waiters {
             facts.now >= *until
                 || is_cut_off && !matches!(waiter, Waiter::Client(.., CatalogRequest::Recover))
         };
-        let unavailable = || {
-            ClientResponse::error(
-                ErrorKind::Unavailable,
-                facts.catalog.problem(&surroundings::view(facts)),
-            )
-        };
+        let problem =
+            || ClientError::unavailable(facts.catalog.problem(&surroundings::view(facts)));
         let mut tickets = Vec::new();
         for (ticket, (waiter, _)) in self.asked.extract_if(.., is_over) {
             match waiter {
                 Waiter::Client(client, caller, request) => {
                     let state = || facts.catalog.state_without_leader(&surroundings::view(facts));
                     let listed = requests::provisional(state, &caller, &request);
-                    out.reply(client, listed.unwrap_or_else(unavailable))
+                    out.reply(client, listed.unwrap_or_else(|| ClientResponse::Error(problem())))
                 }
-                Waiter::Recorded(_, origins, _) => origins
-                    .into_iter()
-                    .for_each(|origin| out.answer(origin, unavailable(), Bytes::new())),
-
-                Waiter::Coordinator(origin, ..) => out.answer(origin, unavailable(), Bytes::new()),
+                Waiter::Recorded(_, origins, _) => {
+                    origins.into_iter().for_each(|origin| out.refuse(origin, problem()))
+                }
+                Waiter::Coordinator(origin, ..) => out.refuse(origin, problem()),
                 Waiter::Upkeep(_) | Waiter::Map => {}
             }
             tickets.push(ticket);

@@ -14,16 +14,14 @@ use std::time::Duration;
 
 use cortado_catalog::Change;
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::client::{ClientError, ClientRequest, ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientRequest};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, SlotSet};
 
-use super::reply::answer;
-use super::search::Search;
-use super::{Answers, JobRequest, Next};
+use super::{Answers, JobRequest, Next, Search};
 use crate::facts::Facts;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
@@ -164,9 +162,9 @@ impl Answers {
             "some members did not say what they know of the job"
         };
         for (origin, _) in untold {
-            answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+            out.refuse(origin, ClientError::unavailable(message));
         }
-        Next::CaughtUp { job, requests }
+        Next::CaughtUp(job, requests)
     }
 }
 

@@ -6,7 +6,7 @@ use cortado_protocol::job::{JobState, JobStatus, Manifest, TableFiles, TableStat
 use cortado_protocol::kept::KeptResult;
 use cortado_protocol::{EntryKey, JobId, META_SLOT, frame};
 
-use super::reply::{answer, damaged};
+use super::reply::damaged;
 use super::{Answers, JobRequest, Next, respond};
 use crate::facts::Facts;
 use crate::jobs::log::{CANCELLED, DONE};
@@ -32,25 +32,23 @@ impl Answers {
         (asked, searched): (Asked, bool),
         output: TaskOutput,
     ) -> Next {
-        let Some(kept) = decode(output) else { return respond(out, origin, damaged()) };
+        let Some(kept) = decode(output) else {
+            return respond(out, origin, ClientResponse::Error(damaged()));
+        };
         let job = kept.spec.job;
         let right = asked.caller.may_with(asked.request.right(), &kept.spec.owner);
         let answered = match (right, &asked.request) {
             (Ok(()), ClientRequest::Delete(_)) => return self.delete(facts, origin, job),
             (Ok(()), ClientRequest::Profile(_)) => return Next::Profile(job, origin),
             (Ok(()), &ClientRequest::Result { chunk, .. }) if has_entry(&kept, chunk) => {
-                return self.read_chunk(
-                    facts,
-                    out,
-                    JobRequest { origin, job, asked, searched },
-                    chunk,
-                );
+                let request = JobRequest { origin, job, asked, searched };
+                return self.read_chunk(facts, out, request, chunk);
             }
             (right, request) => right.and_then(|()| response(facts, kept, request)),
         };
         match answered {
             Ok((response, tail)) => out.answer(origin, response, tail),
-            Err(refused) => answer(out, origin, ClientResponse::Error(refused)),
+            Err(refused) => out.refuse(origin, refused),
         }
         Next::Nothing
     }

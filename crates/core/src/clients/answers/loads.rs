@@ -10,7 +10,6 @@ use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::table::LoadId;
 
 use crate::facts::Facts;
-use crate::jobs::log::JobLog;
 
 /// The manifest of a load that is done, unless this process knows that W nodes have it. A coordinator that has
 /// restarted may have the only copy, and lists of loads would not find that copy while the coordinator is away. So no
@@ -43,8 +42,7 @@ fn creates_table(load: JobId) -> bool {
 pub(super) fn check_not_committing(facts: &Facts, job: JobId) -> Result<(), ClientError> {
     let is_pending =
         facts.catalog.state().and_then(|state| state.phase(job)) == Some(Phase::Pending);
-    let is_done = facts.jobs.get(job).is_some_and(JobLog::is_done);
-    if is_pending && is_done { check_unlisted(facts, job) } else { Ok(()) }
+    if is_pending && facts.jobs.is_done(job) { check_unlisted(facts, job) } else { Ok(()) }
 }
 
 /// Checks that neither a table nor a snapshot has a load, by this node's copy of the catalog.

@@ -1,11 +1,10 @@
 //! Sends answers to the nodes whose clients asked.
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::BATCH_BYTES;
-use cortado_protocol::stream::{EndedStatus, Lateness};
-use cortado_protocol::stream::{StreamResponse, StreamStatus};
+use cortado_protocol::stream::{EndedStatus, Lateness, StreamResponse, StreamStatus};
 use cortado_protocol::{META_SLOT, Rules, frame};
 use cortado_stream::DeadLetter;
 
@@ -28,11 +27,7 @@ pub(crate) fn on_chunk(out: &mut Outbox, origin: Origin, output: TaskOutput) {
             out.answer(origin, ClientResponse::Chunk, bytes.unwrap_or_default());
         }
         TaskOutput::Loaded(bytes) => out.answer(origin, ClientResponse::Chunk, bytes),
-        TaskOutput::Failed(why) => {
-            answer(out, origin, ClientResponse::error(ErrorKind::Ended, why))
-        }
-        TaskOutput::Unreadable(_) => answer(out, origin, damaged()),
-        other => tracing::error!(?other, "reading a chunk gave something else"),
+        other => on_failure(out, origin, other),
     }
 }
 
@@ -57,35 +52,31 @@ pub(crate) fn on_spec(out: &mut Outbox, origin: Origin, is_whole: bool, output: 
             Some(JobEntry::SpecUnder(rules, spec) | JobEntry::Restored(rules, spec, _)) => {
                 answer_spec(out, origin, (spec, rules), is_whole)
             }
-            _ => answer(out, origin, damaged()),
+            _ => out.refuse(origin, damaged()),
         },
-        TaskOutput::Unreadable(_) => answer(out, origin, damaged()),
-        other => tracing::error!(?other, "reading a specification gave something else"),
+        other => on_failure(out, origin, other),
     }
 }
 
 /// Sends the rejected rows that were collected.
 pub(crate) fn on_rejects(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    let response = match output {
-        TaskOutput::Rejects(rejects) => ClientResponse::Rejects(rejects),
-        TaskOutput::Unreadable(_) => damaged(),
-        TaskOutput::Failed(message) => ClientResponse::error(ErrorKind::Ended, message),
-        other => return tracing::error!(?other, "collecting rejects gave something else"),
-    };
-    answer(out, origin, response);
+    match output {
+        TaskOutput::Rejects(rejects) => answer(out, origin, ClientResponse::Rejects(rejects)),
+        other => on_failure(out, origin, other),
+    }
 }
 
 /// Sends how a stream stood at its end. If several coordinators have written a summary, it is the one with the
 /// most events.
 pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    let TaskOutput::Entries(entries) = output else { return answer(out, origin, damaged()) };
+    let TaskOutput::Entries(entries) = output else { return out.refuse(origin, damaged()) };
     let summaries = entries
         .iter()
         .filter_map(|entry| serde_json::from_slice::<EndedStatus>(&entry.delta(META_SLOT)?).ok());
     let Some(EndedStatus { status, deleted }) =
         summaries.max_by_key(|summary| summary.status.events.received)
     else {
-        return answer(out, origin, damaged());
+        return out.refuse(origin, damaged());
     };
     let status = StreamStatus {
         lateness: (deleted > 0).then(|| Lateness { deleted, ..Lateness::default() }),
@@ -97,60 +88,57 @@ pub(crate) fn on_stream_summary(out: &mut Outbox, origin: Origin, output: TaskOu
 
 /// Sends rows that a stream has published.
 pub(crate) fn on_rows(out: &mut Outbox, origin: Origin, output: TaskOutput) {
-    match output {
-        TaskOutput::Stream(StreamOutput::Rows { rows, cursor, ended, gone }) => {
-            let response = ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone });
-            out.answer(origin, response, frame::to_postcard(&rows));
+    let TaskOutput::Stream(output) = output else { return on_failure(out, origin, output) };
+    let (response, tail) = match output {
+        StreamOutput::Rows { rows, cursor, ended, gone } => {
+            (StreamResponse::Rows { ended, cursor, gone }, frame::to_postcard(&rows))
         }
-        TaskOutput::Stream(StreamOutput::Image(image)) => {
-            out.answer(origin, ClientResponse::Chunk, image)
+        StreamOutput::Image(image) => return out.answer(origin, ClientResponse::Chunk, image),
+        StreamOutput::Cut(cut) => {
+            let (generation, over, edges) = (cut.generation(), cut.over(), cut.edges().collect());
+            (StreamResponse::Cut { generation, over, edges }, Bytes::new())
         }
-        TaskOutput::Stream(StreamOutput::Cut(cut)) => {
-            let response = StreamResponse::Cut {
-                generation: cut.generation(),
-                over: cut.over(),
-                edges: cut.edges().collect(),
-            };
-            answer(out, origin, ClientResponse::Stream(response));
+        StreamOutput::Dead(Some(DeadLetter { reason, path, raw, .. })) => {
+            (StreamResponse::Dead { reason, path }, raw)
         }
-        TaskOutput::Stream(StreamOutput::Dead(Some(letter))) => {
-            let DeadLetter { reason, path, raw, .. } = letter;
-            let response = ClientResponse::Stream(StreamResponse::Dead { reason, path });
-            out.answer(origin, response, raw);
-        }
-        TaskOutput::Stream(StreamOutput::Row(_, Some(row))) if row.json.len() > BATCH_BYTES => {
+        StreamOutput::Row(_, Some(row)) if row.json.len() > BATCH_BYTES => {
             let message = format!(
                 "the row is too long for this: `cortado events tail {}` prints it",
                 row.output
             );
-            answer(out, origin, ClientResponse::error(ErrorKind::BadInput, message));
+            return out.refuse(origin, ClientError::bad_input(message));
         }
         // A row that was not delivered. Its dead letter contains the reason.
-        TaskOutput::Stream(StreamOutput::Row(_, Some(row))) => {
+        StreamOutput::Row(_, Some(row)) => {
             let (reason, path) = ("not delivered".to_owned(), String::new());
-            let response = ClientResponse::Stream(StreamResponse::Dead { reason, path });
-            out.answer(origin, response, row.json.into());
+            (StreamResponse::Dead { reason, path }, row.json.into())
         }
-        TaskOutput::Stream(StreamOutput::Dead(None) | StreamOutput::Row(_, None)) => {
+        StreamOutput::Dead(None) | StreamOutput::Row(_, None) => {
             let message = "there is no dead letter at this place; a conflict is a valid event";
-            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
+            return out.refuse(origin, ClientError::not_found(message));
         }
-        TaskOutput::Stream(StreamOutput::Gone) => {
+        StreamOutput::Gone => {
             let message = "there is nothing at this place: it is deleted or older than the retention, or was never there";
-            answer(out, origin, ClientResponse::error(ErrorKind::NotFound, message));
+            return out.refuse(origin, ClientError::not_found(message));
         }
-        TaskOutput::Unreadable(records) if records.is_empty() => {
-            let message = "this node does not have all rows of the stream yet";
-            answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
-        }
-        TaskOutput::Unreadable(_) => answer(out, origin, damaged()),
-        TaskOutput::Failed(message) => {
-            answer(out, origin, ClientResponse::error(ErrorKind::Ended, message));
-        }
-        other => tracing::error!(?other, "reading rows gave something else"),
-    }
+        other => return on_failure(out, origin, TaskOutput::Stream(other)),
+    };
+    out.answer(origin, ClientResponse::Stream(response), tail);
 }
 
-pub(super) fn damaged() -> ClientResponse {
-    ClientResponse::error(ErrorKind::Unavailable, "a record was damaged; refilling")
+/// Tells a client why its read has failed. Only a read of a stream's rows can lack records that it can't name.
+fn on_failure(out: &mut Outbox, origin: Origin, output: TaskOutput) {
+    let error = match output {
+        TaskOutput::Unreadable(records) if records.is_empty() => {
+            ClientError::unavailable("this node does not have all rows of the stream yet")
+        }
+        TaskOutput::Unreadable(_) => damaged(),
+        TaskOutput::Failed(why) => ClientError::ended(why),
+        other => return tracing::error!(?other, "reading for a client gave something else"),
+    };
+    out.refuse(origin, error);
+}
+
+pub(super) fn damaged() -> ClientError {
+    ClientError::unavailable("a record was damaged; refilling")
 }

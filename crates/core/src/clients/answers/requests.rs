@@ -15,9 +15,9 @@ use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId, Rules, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
-use super::reply::{answer, answer_spec};
+use super::reply::answer_spec;
 use super::status::{self, coverage};
-use super::{Answers, JobRequest, Next, respond};
+use super::{Answers, JobRequest, MOVING, Next, respond};
 use super::{kept, loads};
 use crate::cluster::placement::names_of;
 use crate::config::PlantedBug;
@@ -60,10 +60,7 @@ impl Answers {
                 let request = JobRequest { origin, job, asked, searched: false };
                 self.on_job_request(facts, out, progress, request)
             }
-            _ => {
-                let message = "the job's coordinator is moving";
-                respond(out, origin, ClientResponse::error(ErrorKind::Unavailable, message))
-            }
+            _ => respond(out, origin, ClientResponse::error(ErrorKind::Unavailable, MOVING)),
         }
     }
 
@@ -88,6 +85,7 @@ impl Answers {
         request: JobRequest,
     ) -> Result<Next, ClientError> {
         let JobRequest { origin, job, ref asked, searched } = request;
+        let record = |entry: JobEntry| Next::Record(origin, job, entry.into());
         let drops = matches!(asked.request, ClientRequest::DropStream(_));
         let deletes = drops || matches!(asked.request, ClientRequest::Delete(_));
         if deletes && loads::is_lost(facts, &asked.caller, job, searched) {
@@ -180,7 +178,7 @@ impl Answers {
                 return Err(ClientError::unavailable(message));
             }
             ClientRequest::Stream(_, wanted) => {
-                Next::Stream { origin, job, caller: request.asked.caller, request: wanted.into() }
+                Next::Stream(origin, job, request.asked.caller, wanted.into())
             }
             ClientRequest::Coverage { table, from, .. } => {
                 let coverage = coverage(facts, job, table.into(), from);
@@ -188,7 +186,7 @@ impl Answers {
             }
             ClientRequest::Status { wait_ms, .. } => {
                 if let Some(manifest) = loads::unconfirmed(facts, job) {
-                    return Ok(Next::record(origin, job, JobEntry::Manifest(manifest.clone())));
+                    return Ok(record(JobEntry::Manifest(manifest.clone())));
                 }
                 if facts.is_uncommitted(job) {
                     return Ok(request.after(Change::Commit(job)));
@@ -199,11 +197,11 @@ impl Answers {
             }
             ClientRequest::EndTable { table, batches, .. } => {
                 ended(facts, job, table, batches)?;
-                Next::record(origin, job, JobEntry::TableEnd { table, batches })
+                record(JobEntry::TableEnd { table, batches })
             }
             ClientRequest::Cancel(_) if job.is_query() => {
                 queries::check_own(&asked.caller, brief.owner())?;
-                Next::record(origin, job, JobEntry::Cancel)
+                record(JobEntry::Cancel)
             }
             ClientRequest::Cancel(_) if facts.config.planted == Some(PlantedBug::DropCancel) => {
                 self.tell(facts, out, progress, job, vec![origin]);
@@ -212,11 +210,11 @@ impl Answers {
             ClientRequest::Cancel(_) => {
                 // On this disk alone, a cancellation would hide an end that other nodes have.
                 facts.replicas_suffice()?;
-                Next::record(origin, job, cancellation(log))
+                record(cancellation(log))
             }
             ClientRequest::DropStream(_) if log.is_running_stream() => {
                 facts.replicas_suffice()?;
-                Next::record(origin, job, JobEntry::Cancel)
+                record(JobEntry::Cancel)
             }
             ClientRequest::Delete(_) if brief.is_stream => {
                 return Err(keeps_events(job, brief.plan_name()));
@@ -323,10 +321,10 @@ impl Answers {
             Some((task, purpose)) => out.run(task, purpose),
             // Each node drops a kept result by itself, so its outcome may outlast its rows. The session runs the query again.
             None if searched && job.is_query() && finds_all(facts) => {
-                answer(out, origin, ClientResponse::Error(not_found(facts, job)))
+                out.refuse(origin, not_found(facts, job))
             }
             None if searched => {
-                answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, missing));
+                out.refuse(origin, ClientError::unavailable(missing));
             }
             None => return self.search(facts, out, request),
         }

@@ -17,10 +17,8 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
     let progress = progress(job);
     let progress = progress.as_ref();
     let state = state(facts, job, log, progress);
-    let named = brief.tables.iter().cloned().enumerate();
-    let tables =
-        named.map(|(place, (name, bytes))| table(facts, job, log, progress, place, name, bytes));
-    let tables: Vec<_> = tables.collect();
+    let table = |(place, files)| table(facts, job, log, progress, place, files);
+    let tables: Vec<_> = brief.tables.iter().cloned().enumerate().map(table).collect();
     let manifest =
         log.manifest().filter(|_| !is_closing(progress) && !facts.is_uncommitted(job)).cloned();
     let waits_for = waits_for(facts, job, &state, &tables, progress);
@@ -83,8 +81,7 @@ fn table(
     log: &JobLog,
     progress: Option<&Progress>,
     table: usize,
-    name: String,
-    total_bytes: u64,
+    (name, total_bytes): (String, u64),
 ) -> TableStatus {
     let mut status =
         TableStatus { name, declared: log.ends.of(table), total_bytes, ..TableStatus::default() };
@@ -129,9 +126,8 @@ fn waits_for(
         JobState::Uploading | JobState::Finishing => {}
     }
     if let Err(reason) = facts.replicas_suffice() {
-        let live = &facts.members.live;
-        let away = facts.roster.known().filter(|node| live.binary_search(node).is_err());
-        let away: Vec<_> = away.collect();
+        let away: Vec<_> =
+            facts.roster.known().filter(|node| !facts.members.is_live(*node)).collect();
         let who = match &away[..] {
             [] => String::new(),
             [one] => format!("; {one} is away"),

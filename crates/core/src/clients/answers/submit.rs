@@ -76,7 +76,7 @@ impl Answers {
             Some(heritage) => JobEntry::Restored(rules, spec, heritage),
             None => JobEntry::spec(rules, spec),
         };
-        Ok(Next::record(origin, job, entry))
+        Ok(Next::Record(origin, job, entry.into()))
     }
 }
 
@@ -105,7 +105,7 @@ fn submitted(
         false => spec,
     };
     let refuse = |kind, message: String| Err(ClientError::new(kind, message).into());
-    if let Some(brief) = facts.jobs.get(job).and_then(|log| log.brief.as_ref()) {
+    if let Some(brief) = facts.jobs.brief(job) {
         queries::check_own(caller, brief.owner())?;
         let spec = JobSpec { owner: brief.owner().to_owned(), ..spec };
         if brief.is_of(&spec) {

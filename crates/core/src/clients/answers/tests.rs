@@ -1,6 +1,6 @@
 //! Answers alone: what a client's request waits for, and what the client receives then.
 
-use cortado_protocol::client::ClientRequest;
+use cortado_protocol::client::{ClientRequest, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobState, JobStatus, ListedJob, Manifest};
 use cortado_protocol::peer::PeerMessage;
@@ -64,7 +64,7 @@ impl Bench {
         let next = self.with(|answers, facts, out, progress| {
             answers.on_ask(facts, out, progress, (node("b"), number), asked)
         });
-        if let Next::Record { job, entry, client: Some(client) } = &next {
+        if let Next::Record(client, job, entry) = &next {
             self.answers.wait_for_entry(*client, *job, entry.number());
         }
         next
@@ -118,7 +118,7 @@ impl Bench {
     fn catch_up(&mut self) -> Vec<u64> {
         let mut numbers = Vec::new();
         for asked in self.fetches() {
-            let Next::CaughtUp { job, requests } = self.fetched(asked) else { continue };
+            let Next::CaughtUp(job, requests) = self.fetched(asked) else { continue };
             for (origin, asked) in requests {
                 numbers.push(origin.1);
                 let request = JobRequest { origin, job, asked, searched: true };
@@ -160,7 +160,7 @@ fn a_new_coordinator_asks_every_member_once_before_it_answers_any_client() {
     assert_eq!(asked.iter().map(|(member, _)| *member).collect::<Vec<_>>(), ["b", "c"].map(node));
     assert!(matches!(bench.fetched(asked[0]), Next::Nothing));
     assert_eq!(bench.answered(), []);
-    let Next::CaughtUp { requests, .. } = bench.fetched(asked[1]) else { panic!("all answered") };
+    let Next::CaughtUp(_, requests) = bench.fetched(asked[1]) else { panic!("all answered") };
     assert_eq!(requests.iter().map(|((_, number), _)| *number).collect::<Vec<_>>(), [1, 2]);
     assert!(matches!(bench.ask(3, status(bench.job, 0)), Next::Coordinate(_)));
     assert_eq!(bench.with_status(), [3]);
@@ -176,7 +176,7 @@ fn clients_have_to_ask_again_while_a_member_does_not_send_what_it_knows() {
         assert!(matches!(bench.fetched(asked[0]), Next::Nothing));
         bench.facts.now += Duration::from_secs(2);
         let next = bench.answers.go_on(&bench.facts, &mut bench.out, bench.job);
-        assert!(matches!(next, Next::CaughtUp { requests, .. } if requests.is_empty()));
+        assert!(matches!(next, Next::CaughtUp(_, requests) if requests.is_empty()));
         assert_eq!(bench.errors(), [(number, ErrorKind::Unavailable)]);
     }
 }
@@ -191,7 +191,9 @@ fn a_client_that_waits_for_news_is_answered_once_with_news_or_when_its_time_is_o
     };
     let overdue = |bench: &mut Bench, later| {
         bench.facts.now += later;
-        bench.with(|answers, facts, out, progress| answers.overdue(facts, out, progress, job));
+        bench.with(|answers, facts, out, progress| {
+            answers.end_waits(facts, out, progress, job, facts.now)
+        });
         bench.with_status()
     };
     wait(&mut bench, 1);
@@ -199,7 +201,9 @@ fn a_client_that_waits_for_news_is_answered_once_with_news_or_when_its_time_is_o
     assert!(overdue(&mut bench, LONGEST_WAIT - moment).is_empty());
     assert_eq!(overdue(&mut bench, moment), [1]);
     wait(&mut bench, 2);
-    bench.with(|answers, facts, out, progress| answers.news(facts, out, progress, job));
+    bench.with(|answers, facts, out, progress| {
+        answers.end_waits(facts, out, progress, job, Duration::MAX)
+    });
     assert_eq!(bench.with_status(), [2]);
     assert!(overdue(&mut bench, LONGEST_WAIT).is_empty());
 }
@@ -207,7 +211,7 @@ fn a_client_that_waits_for_news_is_answered_once_with_news_or_when_its_time_is_o
 #[test]
 fn a_cancellation_that_comes_too_late_is_answered_with_the_outcome_of_the_job() {
     let mut bench = Bench::fresh();
-    assert!(matches!(bench.ask(1, ClientRequest::Cancel(bench.job)), Next::Record { .. }));
+    assert!(matches!(bench.ask(1, ClientRequest::Cancel(bench.job)), Next::Record(..)));
     bench.step = Step::Close;
     bench.durable(JobEntry::Cancel);
     assert_eq!(bench.answered(), [], "the manifest is being written");
@@ -307,7 +311,7 @@ fn the_end_of_a_table_may_be_declared_twice_but_not_changed() {
     let job = bench.job;
     let end = |table, batches| ClientRequest::EndTable { job, table, batches };
     for number in [1, 2] {
-        let Next::Record { entry, .. } = bench.ask(number, end(0, 3)) else { panic!("it is new") };
+        let Next::Record(.., entry) = bench.ask(number, end(0, 3)) else { panic!("it is new") };
         bench.durable(*entry);
         assert_eq!(bench.with_status(), [number]);
     }
@@ -344,7 +348,7 @@ fn clients_of_a_job_that_moves_to_another_coordinator_have_to_ask_again() {
     let mut bench = Bench::fresh();
     let job = bench.job;
     assert!(matches!(bench.ask(1, status(job, 5_000)), Next::Coordinate(_)));
-    assert!(matches!(bench.ask(2, ClientRequest::Cancel(job)), Next::Record { .. }));
+    assert!(matches!(bench.ask(2, ClientRequest::Cancel(job)), Next::Record(..)));
     assert!(bench.answers.waits(job));
     bench.answers.resigned(&mut bench.out, job);
     assert_eq!(bench.errors(), [(1, ErrorKind::Unavailable), (2, ErrorKind::Unavailable)]);

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientResponse, ErrorKind};
+use cortado_protocol::client::ClientError;
 
-use super::reply::answer;
 use crate::jobs::purpose::{Asked, Origin};
 use crate::outbox::Outbox;
 
@@ -39,8 +38,7 @@ impl Unplanned {
     /// Answers the requests that have waited too long.
     pub(crate) fn tick(&mut self, now: Duration, out: &mut Outbox) {
         for Parked { origin, .. } in self.0.extract_if(.., |parked| parked.until <= now) {
-            let message = "the coordinator is still planning";
-            answer(out, origin, ClientResponse::error(ErrorKind::Unavailable, message));
+            out.refuse(origin, ClientError::unavailable("the coordinator is still planning"));
         }
     }
 }

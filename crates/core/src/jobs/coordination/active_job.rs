@@ -29,7 +29,7 @@ pub(crate) enum Phase {
     /// A task runs here.
     Compute,
     /// The result's chunks are replicated.
-    Write { manifest: Manifest, waiting: VecDeque<(EntryKey, Run)>, in_flight: BTreeSet<EntryKey> },
+    Write { manifest: Manifest, waiting: VecDeque<(EntryKey, Run)>, in_flight: Vec<EntryKey> },
     /// The manifest is replicated.
     Close,
     /// Nothing is left to do.

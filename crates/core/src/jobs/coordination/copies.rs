@@ -3,7 +3,6 @@
 //! The coordinator sees only summaries, and a summary may be durable although its batch was never acknowledged. That is
 //! harmless for other jobs, which read each batch once and then drop it. A load's batches have to last.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::peer::{PeerMessage, Work};
@@ -24,6 +23,8 @@ enum Said {
 
 /// The question to one owner about one slot.
 struct Question {
+    slot: Slot,
+    owner: NodeId,
     attempt: u64,
     ask_at: Duration,
     said: Said,
@@ -32,14 +33,14 @@ struct Question {
 /// The owners that have confirmed their copies of a load.
 pub(crate) struct Copies {
     batches: TableBatches,
-    questions: BTreeMap<Slot, BTreeMap<NodeId, Question>>,
+    questions: Vec<Question>,
     /// Slots that too few owners have confirmed.
     pub(super) open: u32,
 }
 
 impl Copies {
     pub(super) fn new(batches: TableBatches) -> Self {
-        Self { batches, questions: BTreeMap::new(), open: 0 }
+        Self { batches, questions: Vec::new(), open: 0 }
     }
 
     /// Asks the owners of the open slots, as far as that is due. Returns whether no slot is open.
@@ -47,20 +48,24 @@ impl Copies {
         let (job, placement) = (self.batches.job, facts.placement(self.batches.job));
         self.open = 0;
         for (slot, numbers) in self.batches.homes() {
-            let questions = self.questions.entry(slot).or_default();
-            let holders = questions.iter().filter(|(_, question)| question.said == Said::Holds);
-            if facts.suffice(holders.map(|(node, _)| *node)) {
+            if facts.suffice(self.who_said(slot, Said::Holds)) {
                 continue;
             }
             self.open += 1;
             let mut due = Vec::new();
             for owner in placement.owners(slot) {
-                let (ask_at, said) = (facts.now, Said::Nothing);
-                let new = || Question { attempt: out.fresh_id(), ask_at, said };
-                let question = questions.entry(owner).or_insert_with(new);
-                if question.said != Said::Holds && facts.now >= question.ask_at {
-                    question.ask_at = facts.now + ASK_AGAIN_AFTER;
-                    due.push((owner, question.attempt));
+                let is_it = |asked: &Question| (asked.slot, asked.owner) == (slot, owner);
+                let Question { attempt, ask_at, said, .. } =
+                    match self.questions.iter().position(is_it) {
+                        Some(at) => &mut self.questions[at],
+                        None => {
+                            let (attempt, ask_at, said) =
+                                (out.fresh_id(), facts.now, Said::Nothing);
+                            self.questions.push_mut(Question { slot, owner, attempt, ask_at, said })
+                        }
+                    };
+                if *said != Said::Holds && facts.take_turn(ask_at, ASK_AGAIN_AFTER) {
+                    due.push((owner, *attempt));
                 }
             }
             if due.is_empty() {
@@ -69,27 +74,24 @@ impl Copies {
             let tail = frame::to_postcard(&(self.batches.edge(), numbers.collect::<Coverage>()));
             for (owner, attempt) in due {
                 let (slots, ends, work) = (SlotSet::one(slot), Vec::new(), Work::Complete);
-                out.send_with(
-                    owner,
-                    PeerMessage::Work { job, attempt, slots, ends, work },
-                    tail.clone(),
-                );
+                let request = PeerMessage::Work { job, attempt, slots, ends, work };
+                out.send_with(owner, request, tail.clone());
             }
         }
         self.open == 0
     }
 
-    fn question(&mut self, attempt: u64) -> Option<(Slot, &mut Question)> {
-        self.questions.iter_mut().find_map(|(slot, of_slot)| {
-            Some((*slot, of_slot.values_mut().find(|question| question.attempt == attempt)?))
-        })
+    fn who_said(&self, slot: Slot, said: Said) -> Vec<NodeId> {
+        let answers =
+            self.questions.iter().filter(|asked| (asked.slot, asked.said) == (slot, said));
+        answers.map(|asked| asked.owner).collect()
     }
 
     /// An owner holds its slot durably. Returns the slot; `None` if the attempt does not count.
     pub(super) fn confirmed(&mut self, attempt: u64) -> Option<Slot> {
-        let (slot, question) = self.question(attempt)?;
+        let question = self.questions.iter_mut().find(|asked| asked.attempt == attempt)?;
         question.said = Said::Holds;
-        Some(slot)
+        Some(question.slot)
     }
 
     /// An owner can't complete its slot, and is asked again at this time. Returns whether no owner can; `None` if the
@@ -100,19 +102,15 @@ impl Copies {
         attempt: u64,
         again_at: Duration,
     ) -> Option<bool> {
-        let (slot, question) = self.question(attempt)?;
+        let question = self.questions.iter_mut().find(|asked| asked.attempt == attempt)?;
         (question.said, question.ask_at) = (Said::Lacks, again_at);
-        let said = |owner| Some(self.questions.get(&slot)?.get(&owner)?.said);
-        Some(
-            facts
-                .placement(self.batches.job)
-                .owners(slot)
-                .all(|owner| said(owner) == Some(Said::Lacks)),
-        )
+        let slot = question.slot;
+        let lacking = self.who_said(slot, Said::Lacks);
+        Some(facts.placement(self.batches.job).owners(slot).all(|owner| lacking.contains(&owner)))
     }
 
     /// Forgets what these nodes have said: they may come back without their disks.
     pub(super) fn give_up_of(&mut self, gone: impl Fn(NodeId) -> bool) {
-        self.questions.values_mut().for_each(|of_slot| of_slot.retain(|node, _| !gone(*node)));
+        self.questions.retain(|asked| !gone(asked.owner));
     }
 }

@@ -25,16 +25,15 @@ struct Placed {
 /// that a node which has a task already gets more, or else the first candidate. Any node may take an empty partition.
 pub(super) fn place(
     partitions: SlotSet,
-    bytes: impl Fn(Slot) -> u64,
-    candidates: impl Fn(Slot) -> Vec<NodeId>,
+    bytes: &dyn Fn(Slot) -> u64,
+    candidates: &dyn Fn(Slot) -> Vec<NodeId>,
     (least, fallback): (u64, NodeId),
 ) -> Tasks {
-    let mut order: Vec<_> =
-        partitions.iter().map(|partition| (bytes(partition), partition)).collect();
-    order.sort_by_key(|(bytes, _)| Reverse(*bytes));
+    let mut order = Vec::from_iter(partitions.iter().map(|slot| (Reverse(bytes(slot)), slot)));
+    order.sort_unstable();
     let (mut loads, mut placed) = (BTreeMap::new(), Vec::new());
     let mut empty = SlotSet::EMPTY;
-    for (bytes, partition) in order {
+    for (Reverse(bytes), partition) in order {
         if bytes == 0 && !placed.is_empty() {
             empty.insert(partition);
             continue;
@@ -103,8 +102,8 @@ mod tests {
         let bytes_of = |partition: Slot| bytes[usize::from(partition.0)];
         let tasks = place(
             SlotSet::first(bytes.len()),
-            bytes_of,
-            |_| ["a", "b", "c"].map(node).into(),
+            &bytes_of,
+            &|_| ["a", "b", "c"].map(node).into(),
             (least, node("a")),
         );
         assert_eq!(tasks.values().map(|task| task.len()).sum::<usize>(), bytes.len());

@@ -51,7 +51,7 @@ struct Attempt {
     bytes: u64,
     producers: Vec<Producer>,
     began: Duration,
-    asked_at: Option<Duration>,
+    ask_at: Duration,
     /// Whether it has a backup, or is one.
     backed_up: bool,
     /// Whether it has shards of a view.
@@ -172,8 +172,9 @@ impl Schedule {
         self.attempts.retain(|_, attempt| {
             attempt.done.is_some() || !attempt.scans_view || !facts.gets_no_answer_of(attempt.node)
         });
-        let (mut needed, mut scans) = (BTreeSet::from([self.stages.last()]), false);
-        while let Some(stage) = needed.pop_last() {
+        let (mut needed, mut scans) = (vec![self.stages.last()], false);
+        while let Some(&stage) = needed.iter().max() {
+            needed.retain(|other| *other != stage);
             let open =
                 self.of(stage).fold(self.all, |open, (_, attempt)| open.minus(attempt.partitions));
             if open.is_empty() {
@@ -191,18 +192,11 @@ impl Schedule {
             }
         }
         self.back_up(facts, out);
-        for (id, attempt) in self.attempts.iter_mut().filter(|(_, attempt)| attempt.done.is_none())
-        {
-            if attempt.asked_at.is_none_or(|at| facts.now >= at + ASK_AGAIN_AFTER) {
-                attempt.asked_at = Some(facts.now);
+        for (id, attempt) in &mut self.attempts {
+            if attempt.done.is_none() && facts.take_turn(&mut attempt.ask_at, ASK_AGAIN_AFTER) {
+                let (job, slots) = (self.job, attempt.partitions);
                 let (ends, work) = (self.ends.clone(), Work::Stage(attempt.stage));
-                let request = PeerMessage::Work {
-                    job: self.job,
-                    attempt: *id,
-                    slots: attempt.partitions,
-                    ends,
-                    work,
-                };
+                let request = PeerMessage::Work { job, attempt: *id, slots, ends, work };
                 out.send_with(attempt.node, request, tail_of(facts, &self.plan, attempt));
             }
         }
@@ -236,7 +230,7 @@ impl Schedule {
             _ => {}
         }
         let bytes = |partition: Slot| bytes[usize::from(partition.0)];
-        let holders = BTreeSet::from_iter(producers.iter().map(|(node, _)| node));
+        let holders = BTreeSet::from_iter(producers.iter().map(|(node, _)| *node));
         let least = facts.config.memory.least_input(holders.len(), broadcast);
         let discount = if self.holder(stage).is_some() { SCAN_DISCOUNT } else { 1 };
         for (node, partitions) in
@@ -257,7 +251,7 @@ impl Schedule {
                     bytes,
                     producers,
                     began,
-                    asked_at: None,
+                    ask_at: began,
                     backed_up,
                     scans_view,
                     done: None,
@@ -307,12 +301,12 @@ impl Schedule {
                 });
                 usable(owners)
             };
-            return place(open, bytes, owners, (least, me));
+            return place(open, &bytes, &owners, (least, me));
         }
         let count = total.div_ceil(least.max(1)).max(1) as usize;
         let mut nodes = usable(ring::owners(ring::job_key(self.job), &facts.members.live));
         nodes.truncate(if stage == self.stages.last() { 0 } else { count });
-        place(open, bytes, |_| nodes.clone(), (0, me))
+        place(open, &bytes, &|_| nodes.clone(), (0, me))
     }
 
     /// Asks other nodes for the partitions of slow tasks, once for each.

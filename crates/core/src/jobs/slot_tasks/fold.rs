@@ -47,12 +47,9 @@ impl Fold {
 
     /// The numbers of the entries of those of its views that are dropped here.
     pub(super) fn dropped(&self, facts: &Facts, job: JobId) -> Coverage {
-        let mut numbers = Coverage::default();
-        if let (Self::Views(request, _), Some(log)) = (self, facts.jobs.get(job)) {
-            let dropped = request.views.iter().filter(|id| log.stream().views.is_gone(**id));
-            dropped.for_each(|id| _ = numbers.insert(JobEntry::number_of_view(*id)));
-        }
-        numbers
+        let Self::Views(request, _) = self else { return Coverage::default() };
+        let dropped = request.views.iter().filter(|id| facts.jobs.stream(job).views.is_gone(**id));
+        dropped.copied().map(JobEntry::number_of_view).collect()
     }
 
     /// What the fold computes, or the numbers of the entries of the job log that this node lacks for it.
@@ -61,15 +58,15 @@ impl Fold {
             Self::Windows(wanted) => return Ok(Target::Windows(Arc::clone(wanted))),
             Self::Views(request, _) => Arc::clone(request),
         };
-        let log = facts.jobs.get(job).map(|log| log.stream());
+        let log = facts.jobs.stream(job);
         let (mut views, mut lacking) = (Vec::new(), Coverage::default());
         for id in &request.views {
-            match log.and_then(|log| log.views.get(*id)) {
+            match log.views.get(*id) {
                 Some(view) => views.push(Arc::clone(view)),
                 None => _ = lacking.insert(JobEntry::number_of_view(*id)),
             }
         }
-        match log.and_then(|log| log.schemas.get(&request.schema_set)).cloned() {
+        match log.schemas.get(&request.schema_set).cloned() {
             Some(set) if lacking.is_empty() => return Ok(Target::Views { request, set, views }),
             Some(_) => {}
             None => _ = lacking.insert(JobEntry::number_of_set(request.schema_set)),
@@ -136,10 +133,8 @@ impl IdCache {
         let (ids, now, memory) = (kept.unwrap_or_default(), facts.now, facts.config.memory.fold);
         let horizon = Duration::from_millis(horizon_ms.unsigned_abs());
         self.0.insert(key, Cached { ids: Arc::clone(&ids), used: now, horizon });
-        let (batches, entries) = (
-            needs.iter().cloned().collect(),
-            facts.located(job, needs.iter(), fold.read_slots(facts, job, slots)),
-        );
+        let batches = needs.iter().cloned().collect();
+        let entries = facts.located(job, needs.iter(), fold.read_slots(facts, job, slots));
         let ids_memory = facts.config.memory.ids / self.0.len();
         let destination = if let Fold::Views(_, to) = fold { to.clone() } else { None };
         Some(FoldTask {
@@ -159,8 +154,8 @@ impl IdCache {
     pub(super) fn tick(&mut self, facts: &Facts) {
         let (least, most) = IDS_FOR;
         self.0.retain(|(job, _), cached| {
-            let runs = facts.jobs.get(*job).is_some_and(|log| log.is_running_stream());
-            runs && facts.now < cached.used + cached.horizon.clamp(least, most)
+            facts.is_running_stream(*job)
+                && facts.now < cached.used + cached.horizon.clamp(least, most)
         });
     }
 

@@ -13,7 +13,7 @@ use cortado_protocol::{Coverage, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotS
 use cortado_views::{Address, Fences, Run};
 
 use crate::facts::Facts;
-use crate::jobs::sources::{Lack, of_log};
+use crate::jobs::sources::{Lack, of_log, whole_log};
 use crate::storage::excerpt::Excerpt;
 use crate::streams::shard_work::{Inputs, ShardRequest, ShardWork};
 use crate::streams::task::shard_reader::{Segment, ShardReader};
@@ -116,15 +116,13 @@ impl Lease {
 
     /// The segments of some runs, for a scan that may outlast their snapshot; `None` if one is not here.
     pub(super) fn copy(&self, runs: &[Run]) -> Option<Self> {
-        let stripes = runs.iter().flat_map(Run::resident);
-        let places =
-            stripes.flat_map(|(name, shards)| shards.iter().map(move |shard| (name, shard)));
-        let segments = places.map(|place| Some((place, self.segments.get(&place)?.clone())));
-        Some(Self {
-            segments: segments.collect::<Option<_>>()?,
-            fences: self.fences.clone(),
-            ..Self::default()
-        })
+        let mut copy = Self { fences: self.fences.clone(), ..Self::default() };
+        for (name, shards) in runs.iter().flat_map(Run::resident) {
+            for place in shards.iter().map(|shard| (name, shard)) {
+                copy.segments.insert(place, self.segments.get(&place)?.clone());
+            }
+        }
+        Some(copy)
     }
 
     /// The reader of some inputs, if all are here.
@@ -135,22 +133,18 @@ impl Lease {
         inputs: &Inputs<'_>,
     ) -> Option<ShardReader> {
         let log = facts.jobs.get(job)?.stream();
-        let views = inputs.views.iter().map(|id| Some((*id, Arc::clone(log.views.get(*id)?))));
-        let mut segments = BTreeMap::new();
+        let (mut views, mut segments) = (BTreeMap::new(), BTreeMap::new());
         for stripe in inputs.runs.iter().flat_map(|run| &run.stripes) {
             for shard in stripe.shards.iter() {
-                segments.insert(
-                    (stripe.address, shard),
-                    self.segment(facts, job, stripe.address, shard)?,
-                );
+                let segment = self.segment(facts, job, stripe.address, shard)?;
+                segments.insert((stripe.address, shard), segment);
             }
         }
-        Some(ShardReader {
-            views: views.collect::<Option<_>>()?,
-            segments,
-            fences: self.fences.clone(),
-            step_bytes: facts.config.memory.view_step(),
-        })
+        for id in &inputs.views {
+            views.insert(*id, Arc::clone(log.views.get(*id)?));
+        }
+        let (fences, step_bytes) = (self.fences.clone(), facts.config.memory.view_step());
+        Some(ShardReader { views, segments, fences, step_bytes })
     }
 
     fn segment(&self, facts: &Facts, job: JobId, address: Address, shard: Slot) -> Option<Segment> {
@@ -208,11 +202,9 @@ fn logged(inputs: &Inputs<'_>) -> impl Iterator<Item = EdgeCoverage> {
 
 /// What some work needs, although it is retired or dropped here.
 pub(super) fn gone(facts: &Facts, job: JobId, inputs: &Inputs<'_>) -> Vec<EdgeCoverage> {
-    let is_dropped =
-        |view: &_| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(*view));
-    let dropped = of_log(
-        inputs.views.iter().copied().filter(is_dropped).map(JobEntry::number_of_view).collect(),
-    );
+    let views = &facts.jobs.stream(job).views;
+    let dropped = inputs.views.iter().copied().filter(|view| views.is_gone(*view));
+    let dropped = of_log(dropped.map(JobEntry::number_of_view).collect());
     let retired =
         logged(inputs).filter(|part| part.coverage.end() <= facts.ledger.floor(job, part.edge));
     retired.chain([dropped]).filter(|part| !part.coverage.is_empty()).collect()
@@ -225,25 +217,13 @@ pub(super) fn lack(facts: &Facts, job: JobId, inputs: &Inputs<'_>) -> Option<Lac
             facts.ledger.edge(job, part.edge).map(|held| held.slots(part.coverage.end() - 1, true));
         held.is_some_and(|held| held.contains_all(part.slots))
     };
-    let log = facts.jobs.get(job).filter(|_| facts.knows(job));
-    let unknown = inputs
-        .views
-        .iter()
-        .copied()
-        .filter(|view| log.is_none_or(|log| log.stream().views.get(*view).is_none()));
-    let mut definitions = Coverage::from_iter(unknown.map(JobEntry::number_of_view));
-    let has_spec = || {
-        facts
-            .ledger
-            .edge(job, cortado_protocol::Edge::JOB)
-            .is_some_and(|held| !held.slots(JobEntry::SPEC, false).is_empty())
+    let (is_known, views) = (facts.knows(job), &facts.jobs.stream(job).views);
+    let unknown = inputs.views.iter().filter(|view| !is_known || views.get(**view).is_none());
+    let definitions = match is_known || facts.ledger.has_spec(job) {
+        true => of_log(unknown.copied().map(JobEntry::number_of_view).collect()),
+        false => whole_log(),
     };
-    // With only a part of the log, this node could take an ended stream for a running one.
-    if log.is_none() && !has_spec() {
-        definitions = Coverage::range(0, JobEntry::NUMBERS);
-    }
-    let wanted =
-        [of_log(definitions)].into_iter().chain(logged(inputs).filter(|part| !is_here(part)));
+    let wanted = [definitions].into_iter().chain(logged(inputs).filter(|part| !is_here(part)));
     let wanted = Vec::from_iter(wanted.filter(|part| !part.coverage.is_empty()));
     if wanted.is_empty() {
         return None;

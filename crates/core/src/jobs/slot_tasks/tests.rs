@@ -1,6 +1,7 @@
 //! Slot tasks alone. Node `b` wants batches 0 and 1 of the meta slot from `a`, one of three nodes.
 
 use cortado_protocol::entry::{Entry, Source};
+use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::{ViewId, ViewSpec};
 use cortado_protocol::{EntryKey, META_SLOT};
 use cortado_views::{FoldRequest, Scope};

@@ -41,7 +41,7 @@ impl Handoff {
             return self.drained.is_some();
         }
         let others = facts.live_others().count();
-        if others > 0 && (facts.members.live.binary_search(&me).is_ok() || replicating) {
+        if others > 0 && (facts.members.is_live(me) || replicating) {
             return false;
         }
         let enough = others.min(facts.replicas());

@@ -58,7 +58,6 @@ struct Offered {
 struct Page {
     job: JobId,
     class: FetchClass,
-
     /// The round of the offer.
     offer: u64,
     parts: Vec<EdgeCoverage>,
@@ -76,7 +75,7 @@ struct Fetching {
 
 /// Offers and fetches of all jobs.
 #[derive(Default)]
-pub(super) struct Incoming {
+pub(crate) struct Incoming {
     offers: BTreeMap<JobId, BTreeMap<NodeId, Offered>>,
     /// One fetch for each job at most, so that several holders do not send the same.
     active: BTreeMap<JobId, Fetching>,
@@ -91,13 +90,13 @@ impl Incoming {
     }
 
     /// An entry arrives for which a client waits.
-    pub(super) fn give_way(&mut self, now: Duration) {
+    pub(crate) fn give_way(&mut self, now: Duration) {
         self.give_way_until = now + GIVE_WAY_FOR;
     }
 
-    /// A page of an offer: what is missing of it is fetched in its turn. A newer offer takes the place of an
-    /// older one.
-    pub(super) fn offered(
+    /// A holder says what it has of what this node owns. What is missing of this page is fetched in its turn. A newer offer
+    /// takes the place of an older one.
+    pub(crate) fn on_offer(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
@@ -106,6 +105,11 @@ impl Incoming {
         round: u64,
         page: Vec<EdgeCoverage>,
     ) {
+        if !facts.members.is_reachable(from) {
+            // The peer would receive neither answer nor fetch. It offers again later.
+            return;
+        }
+        say_have(facts, out, from, job, round, &page, true);
         let offered = self.offers.entry(job).or_default().entry(from).or_default();
         if offered.round != round {
             *offered = Offered { round, ..Offered::default() };
@@ -224,7 +228,7 @@ impl Incoming {
     }
 
     /// The peer has sent everything for a fetch.
-    pub(super) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
+    pub(crate) fn on_fetched(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, round: u64) {
         if let Some(active) = self.active.get_mut(&job).filter(|active| active.round == Some(round))
         {
             (active.round, active.since) = (None, facts.now);
@@ -233,7 +237,7 @@ impl Incoming {
     }
 
     /// Continues a fetch once everything that came is durable.
-    pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
+    pub(crate) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let ready = |_: &JobId, active: &mut Fetching| {
             active.round.is_none() && !facts.ledger.awaits_any(job, &active.page.parts)
         };
@@ -277,7 +281,7 @@ pub(super) fn owned(facts: &Facts, job: JobId, offered: &[EdgeCoverage]) -> Vec<
 }
 
 /// Says what is held durably of a page of an offer, for the first time or again.
-pub(super) fn say_have(
+fn say_have(
     facts: &Facts,
     out: &mut Outbox,
     to: NodeId,

@@ -339,7 +339,7 @@ fn a_node_confirms_only_what_it_owns_itself() {
     let mut bench = Bench::new();
     let all = bench.facts.ledger.job(JOB).unwrap().coverage(SlotSet::ALL, true);
     let Bench { facts, out, handoff, .. } = &mut bench;
-    handoff.on_offer(facts, out, node("b"), JOB, 7, all);
+    handoff.incoming.on_offer(facts, out, node("b"), JOB, 7, all);
     let Some(Out::Send(_, PeerMessage::Have { held, .. }, _)) = out.next() else {
         panic!("an offer is answered")
     };
@@ -458,7 +458,7 @@ impl Bench {
         {
             let coverage = Coverage::range(0, 1);
             let held = vec![EdgeCoverage { edge: key().edge, slots: SlotSet::ALL, coverage }];
-            self.handoff.on_offer(&self.facts, &mut self.out, node(from), job, 1, held);
+            self.handoff.incoming.on_offer(&self.facts, &mut self.out, node(from), job, 1, held);
         }
     }
 
@@ -484,7 +484,7 @@ fn many_jobs_are_fetched_a_few_at_a_time_from_all_holders_and_each_once() {
             assert!(fetched.insert(job));
             let entry = Entry::new(EntryKey { job, ..key() }, Source::default(), SlotSet::ALL, &[]);
             bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
-            bench.handoff.on_fetched(&bench.facts, &mut bench.out, job, round);
+            bench.handoff.incoming.on_fetched(&bench.facts, &mut bench.out, job, round);
         }
     }
     assert_eq!(bench.fetches(), []);
@@ -497,11 +497,11 @@ fn fetches_give_way_to_clients_but_do_not_wait_for_a_slow_holder() {
     let fetches = |out: &mut Outbox| {
         sent(out).iter().filter(|(_, sent)| matches!(sent, PeerMessage::Fetch { .. })).count()
     };
-    bench.handoff.give_way(&bench.facts);
+    bench.handoff.incoming.give_way(bench.facts.now);
     bench.hear_offers(&["b", "c"], 40);
     assert_eq!(fetches(&mut bench.out), 1);
     bench.facts.now += Duration::from_secs(1);
-    bench.handoff.give_way(&bench.facts);
+    bench.handoff.incoming.give_way(bench.facts.now);
     bench.handoff.tick(&bench.facts, &mut bench.out);
     assert_eq!(fetches(&mut bench.out), 1, "the first one is slow");
     assert_eq!(bench.fetches().len(), 2, "no client waits any more");
@@ -511,7 +511,7 @@ fn fetches_give_way_to_clients_but_do_not_wait_for_a_slow_holder() {
 fn the_parts_of_small_commits_are_fetched_together_while_clients_write() {
     let mut bench = Bench::new();
     let parts = (0..).map(|random| PartId { random, ..PartId::default() }.with(PartKind::Rows));
-    bench.handoff.give_way(&bench.facts);
+    bench.handoff.incoming.give_way(bench.facts.now);
     bench.hear_offers_of(&["b", "c"], parts, 100);
     assert_eq!(bench.fetches().len(), 64);
 }
@@ -523,7 +523,7 @@ fn all_holders_hear_at_once_of_what_one_of_them_has_sent() {
     let [(_, job, round)] = bench.fetches()[..] else { panic!("one fetch") };
     let entry = Entry::new(EntryKey { job, ..key() }, Source::default(), SlotSet::ALL, &[]);
     bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
-    bench.handoff.on_fetched(&bench.facts, &mut bench.out, job, round);
+    bench.handoff.incoming.on_fetched(&bench.facts, &mut bench.out, job, round);
     let confirms = |(to, message)| {
         matches!(message, PeerMessage::Have { held, .. } if !held.is_empty()).then_some(to)
     };
@@ -538,13 +538,13 @@ fn a_fetch_that_gives_way_goes_on_later_without_another_offer() {
     let mut asked = Vec::new();
     // Each fetch brings one slot.
     while let fetches @ [_, ..] = &sent(&mut bench.out)[..] {
-        bench.handoff.give_way(&bench.facts);
+        bench.handoff.incoming.give_way(bench.facts.now);
         for (_, message) in fetches {
             let PeerMessage::Fetch { job, round, wanted, .. } = message else { continue };
             let (key, slot) = (EntryKey { job: *job, ..key() }, wanted[0].slots.iter().take(1));
             let entry = Entry::new(key, Source::default(), slot.collect(), &[]);
             bench.facts.ledger.restore(&entry.head, RecordRef { segment: 1, offset: 0, len: 1 });
-            bench.handoff.on_fetched(&bench.facts, &mut bench.out, *job, *round);
+            bench.handoff.incoming.on_fetched(&bench.facts, &mut bench.out, *job, *round);
             asked.push(*job);
         }
     }

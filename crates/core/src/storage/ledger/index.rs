@@ -471,7 +471,7 @@ fn by_coverage(edge: Edge, runs: &[(Range<u64>, SlotSet)]) -> Vec<EdgeCoverage> 
         }
     }
     parts.retain(|part| !part.coverage.is_empty());
-    parts.sort_by_key(|part| part.slots);
+    parts.sort_unstable_by_key(|part| part.slots);
     parts
 }
 
