@@ -77,6 +77,7 @@ mod effect;
 mod facts;
 mod input;
 mod jobs;
+mod maps;
 mod memory;
 mod metrics;
 mod outbox;

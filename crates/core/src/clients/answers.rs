@@ -19,6 +19,7 @@ use crate::facts::Facts;
 use crate::jobs::log::dropped;
 use crate::jobs::progress::{Progress, ProgressOf, Step};
 use crate::jobs::purpose::{Asked, Origin};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 mod catch_up;
@@ -77,7 +78,7 @@ struct Search {
 #[derive(Default)]
 pub(crate) struct Answers {
     clients: BTreeMap<JobId, Clients>,
-    searches: BTreeMap<JobId, Search>,
+    searches: SmallMap<JobId, Search>,
     pub(crate) unplanned: Unplanned,
 }
 

@@ -17,6 +17,7 @@ use cortado_protocol::peer::PeerMessage;
 use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::purpose::Asked;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 mod page;
@@ -71,7 +72,7 @@ struct Listing {
 #[derive(Default)]
 pub(crate) struct Forwarding {
     questions: BTreeMap<u64, Question>,
-    listings: BTreeMap<u64, Listing>,
+    listings: SmallMap<u64, Listing>,
 }
 
 fn wanted_wait(request: &ClientRequest) -> Duration {
@@ -240,7 +241,7 @@ impl Forwarding {
         out: &mut Outbox,
         is_over: impl Fn(u64, &Listing) -> bool,
     ) {
-        for (_, listing) in self.listings.extract_if(.., |id, listing| is_over(*id, listing)) {
+        for (_, listing) in self.listings.extract_if(|id, listing| is_over(*id, listing)) {
             let Listing { ticket, answered, page, .. } = listing;
             out.reply_with(ticket, page.finish(), gap(facts, &answered).into());
         }

@@ -6,7 +6,7 @@
 //! and its rejected rows, also goes to the meta slot. So the coordinator answers `status`, `resume` and `rejects` from
 //! its own log.
 
-use std::collections::{BTreeMap, BTreeSet, btree_map};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,6 +30,7 @@ use crate::jobs::log::{BoundPlan, SEALED, dropped};
 use crate::jobs::plan_cache::NotReady;
 use crate::jobs::purpose::{Batch, Mapping, Purpose};
 use crate::jobs::task::Task;
+use crate::maps::SmallMap;
 use crate::outbox::{Outbox, outcome_of};
 use crate::storage::ledger::index::JobIndex;
 use crate::streams::log::Sets;
@@ -52,7 +53,7 @@ const SPARSE_SLOTS: usize = 8;
 struct Known {
     plan: Arc<BoundPlan>,
     /// The schema sets of a stream.
-    schemas: BTreeMap<u32, Arc<SchemaSet>>,
+    schemas: SmallMap<u32, Arc<SchemaSet>>,
     /// The publishers that are known to be opened; `None` if the coordinator does not say.
     publishers: Option<BTreeSet<Edge>>,
     /// Why the stream takes no events, if it takes none.
@@ -340,13 +341,15 @@ impl Known {
             self.schemas.retain(|set, _| told.iter().any(|(told, _)| told == set));
         }
         for (set, files) in told {
-            let btree_map::Entry::Vacant(place) = self.schemas.entry(set) else { continue };
+            if self.schemas.contains_key(&set) {
+                continue;
+            }
             let rules = of_sets
                 .iter()
                 .find(|(number, _)| *number == set)
                 .map_or(Rules::V1, |known| known.1);
             match facts.plans.schemas(out, job, stream, files, rules, Budget::ACCEPTED) {
-                Ok(compiled) => drop(place.insert(compiled)),
+                Ok(compiled) => drop(self.schemas.insert(set, compiled)),
                 Err(NotReady::Planning) => has_all = false,
                 // The schema set was compiled before it was put in force, but a node of another
                 // version may differ.

@@ -2,7 +2,6 @@
 //! made anew elsewhere at once.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,12 +9,13 @@ use cortado_protocol::topology::Zones;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::cluster::placement::{Members, Placement, Placements};
+use crate::maps::SmallMap;
 
 /// The members that are away, and expected back soon.
 #[derive(Default)]
 pub(crate) struct Absence {
     /// For each member that is away without having handed over: since when.
-    since: BTreeMap<NodeId, Duration>,
+    since: SmallMap<NodeId, Duration>,
     /// The live and the awaited members, ordered by id; empty if none is awaited.
     together: Vec<NodeId>,
     placements: RefCell<Placements>,
@@ -35,9 +35,9 @@ impl Absence {
             known.filter(|node| !members.is_live(*node) && !members.is_draining(*node)).collect();
         self.since.retain(|node, _| away.contains(node));
         for node in away {
-            self.since.entry(node).or_insert(now);
+            self.since.get_or_insert(node, now);
         }
-        let awaited = self.since.iter().filter(|(_, since)| now < **since + patience);
+        let awaited = self.since.iter().filter(|(_, since)| now < *since + patience);
         let mut together: Vec<_> = awaited.map(|(node, _)| *node).collect();
         if !together.is_empty() {
             together.extend(&members.live);

@@ -4,25 +4,27 @@
 //! answer is *incompatible*. It takes no roles and is sent no data. It counts as away, so the cluster treats it like a
 //! node behind a cut.
 
-use std::collections::BTreeMap;
-
 use cortado_protocol::NodeId;
 use cortado_protocol::topology::Copies;
 use cortado_protocol::version::Terms;
+
+use crate::maps::SmallMap;
 
 /// The terms of the members, and which of them are incompatible.
 pub(crate) struct Agreement {
     me: NodeId,
     /// The terms of this node and of the peers that it has heard.
-    terms: BTreeMap<NodeId, Terms>,
+    terms: SmallMap<NodeId, Terms>,
     /// The incompatible members among those that answer, and why.
-    incompatible: BTreeMap<NodeId, String>,
+    incompatible: SmallMap<NodeId, String>,
 }
 
 impl Agreement {
     /// A node that has heard nobody.
     pub(crate) fn new(me: NodeId, terms: Terms) -> Self {
-        Self { me, terms: BTreeMap::from([(me, terms)]), incompatible: BTreeMap::new() }
+        let mut all = SmallMap::default();
+        all.insert(me, terms);
+        Self { me, terms: all, incompatible: SmallMap::default() }
     }
 
     /// A peer has greeted this node; returns whether its terms are new.
@@ -46,7 +48,7 @@ impl Agreement {
         let count = |copies: &Copies| votes.iter().filter(|other| *other == copies).count();
         // Of equal votes, those for the most copies win.
         let common = votes.iter().max_by_key(|of| (count(of), of.min_copies, of.replicas));
-        let mut incompatible = BTreeMap::new();
+        let mut incompatible = SmallMap::default();
         for (node, terms) in heard() {
             let Copies { replicas, min_copies } = terms.copies;
             let Some(common) = common.filter(|common| **common != terms.copies) else { continue };

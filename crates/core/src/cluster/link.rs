@@ -13,7 +13,7 @@
 //! Invariants of each outbound link: the unacknowledged numbers ascend and are below `next`, and `bytes` and
 //! `later_bytes` are the sums of their queues.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use cortado_catalog::Checked;
@@ -22,6 +22,7 @@ use cortado_protocol::peer::{Hello, LinkFrame, PeerMessage};
 use cortado_protocol::{NodeId, frame};
 
 use crate::cluster::room::Room;
+use crate::maps::SmallMap;
 
 #[derive(Default)]
 struct Outbound {
@@ -49,10 +50,10 @@ struct Inbound {
 
 #[derive(Default)]
 pub(crate) struct Links {
-    outbound: BTreeMap<NodeId, Outbound>,
-    inbound: BTreeMap<NodeId, Inbound>,
+    outbound: SmallMap<NodeId, Outbound>,
+    inbound: SmallMap<NodeId, Inbound>,
     /// Connections of peers that are not members yet: the newest of each.
-    early: BTreeMap<NodeId, (u64, Hello)>,
+    early: SmallMap<NodeId, (u64, Hello)>,
     /// Unacknowledged bytes to one peer beyond which no entries are queued. Beyond twice as many, the
     /// queue is dropped.
     window: usize,
@@ -138,7 +139,7 @@ impl Links {
             Overflow::Drop => return Pushed::Dropped,
             Overflow::Wait | Overflow::WaitAlways => {
                 let fits = self.room_of_waiting(peer).take(tail.len());
-                let link = self.outbound.entry(peer).or_default();
+                let link = self.outbound.get_or_default(peer);
                 if !fits || !link.later.is_empty() {
                     if overflow == Overflow::WaitAlways
                         || link.later_bytes + tail.len() <= self.waiting
@@ -155,7 +156,7 @@ impl Links {
     }
 
     fn queue(&mut self, peer: NodeId, message: PeerMessage, tail: &[u8]) -> Pushed {
-        let link = self.outbound.entry(peer).or_default();
+        let link = self.outbound.get_or_default(peer);
         let seq = link.next;
         let head = LinkFrame::Message { seq, message };
         let bytes = frame::encode(&head, tail);
@@ -180,7 +181,7 @@ impl Links {
     /// The link to the peer is ready. Returns the frames to write, oldest first, and a message that is
     /// dropped because the peer called it misbehaviour twice.
     pub(crate) fn up(&mut self, peer: NodeId, expected: u64) -> (Vec<Bytes>, Option<PeerMessage>) {
-        let link = self.outbound.entry(peer).or_default();
+        let link = self.outbound.get_or_default(peer);
         link.up = true;
         link.acked(expected);
         let refused = link.take_refused(expected);

@@ -6,7 +6,6 @@
 //! but its disk may be lost before that. So the node that received the client's request sends the fact with a
 //! number to all members, itself included. Each member writes the fact down and sends the number back.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,6 +15,7 @@ use cortado_protocol::{LogId, NodeId};
 
 use crate::facts::Facts;
 use crate::jobs::purpose::Origin;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// How long a client waits for enough members.
@@ -35,13 +35,13 @@ struct PendingFact {
     since: Duration,
     /// The members that have it on disk, each with the log in the same folder. A member that has lost
     /// that disk since, or has left, does not count.
-    on_disk: BTreeMap<NodeId, Option<LogId>>,
+    on_disk: SmallMap<NodeId, Option<LogId>>,
 }
 
 impl PendingFact {
     fn holders(&self, facts: &Facts) -> Vec<NodeId> {
-        let holds = |(node, log): &(&NodeId, &Option<LogId>)| {
-            facts.peers.log_of(**node) == **log && !facts.roster.is_excluded(**node)
+        let holds = |(node, log): &&(NodeId, Option<LogId>)| {
+            facts.peers.log_of(*node) == *log && !facts.roster.is_excluded(*node)
         };
         self.on_disk.iter().filter(holds).map(|(node, _)| *node).collect()
     }
@@ -59,7 +59,7 @@ impl PendingFact {
 /// The clients that wait until enough members have written a fact down.
 #[derive(Default)]
 pub(crate) struct MetadataQuorum {
-    facts: BTreeMap<u64, PendingFact>,
+    facts: SmallMap<u64, PendingFact>,
 }
 
 impl MetadataQuorum {
@@ -73,7 +73,7 @@ impl MetadataQuorum {
         clients: Vec<Waiting>,
     ) {
         let number = out.fresh_id();
-        let pending = PendingFact { clients, since: facts.now, on_disk: BTreeMap::new() };
+        let pending = PendingFact { clients, since: facts.now, on_disk: SmallMap::default() };
         self.facts.insert(number, pending);
         let members = facts.others().chain([facts.config.node]);
         out.send_to_all(members, &PeerMessage::Keep { number, fact: Box::new(fact) });
@@ -92,7 +92,7 @@ impl MetadataQuorum {
 
     /// Answers clients that have waited for too long: they have to repeat the request.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
-        for (_, late) in self.facts.extract_if(.., |_, fact| facts.now >= fact.since + PATIENCE) {
+        for (_, late) in self.facts.extract_if(|_, fact| facts.now >= fact.since + PATIENCE) {
             let copies = late.holders(facts).len();
             let wanted = facts.roster.size().min(facts.min_copies()).max(1);
             let message = format!(

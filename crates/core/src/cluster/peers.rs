@@ -14,6 +14,7 @@ use cortado_protocol::{LogId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
 use super::losses::Losses;
+use crate::maps::SmallMap;
 
 /// How a hello differs from the peer's last one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,12 +41,12 @@ struct PeersFile {
 #[derive(Default)]
 pub(crate) struct Peers {
     /// The generation and the log of each peer's current run, once the peer has sent a hello.
-    runs: BTreeMap<NodeId, (u64, LogId)>,
+    runs: SmallMap<NodeId, (u64, LogId)>,
     /// The log of each peer, as this node or its earlier processes know it. [`Self::adopt_log`] replaces it.
     logs: BTreeMap<NodeId, LogId>,
     linked: BTreeSet<NodeId>,
     /// The zone of each peer that has sent its disk status to this process.
-    pub(crate) zones: BTreeMap<NodeId, Option<Zone>>,
+    pub(crate) zones: SmallMap<NodeId, Option<Zone>>,
     /// Members that have lost data: this node until it is refilled, and a peer until it has begun its refill.
     lost: BTreeSet<NodeId>,
     /// Peers that say that they are recovering. They tell each new process again. One that takes it back is
@@ -59,7 +60,7 @@ pub(crate) struct Peers {
     /// Whether [`PeersFile`] has changed since it was written.
     is_changed: bool,
     /// Where PostgreSQL clients reach each peer, by its last disk status.
-    pub(crate) pg_addrs: BTreeMap<NodeId, Option<SocketAddr>>,
+    pub(crate) pg_addrs: SmallMap<NodeId, Option<SocketAddr>>,
     /// The members whose disks are at their reserve, this node among them.
     pub(crate) full: BTreeSet<NodeId>,
     /// Only [`Self::change_losses`] changes them.

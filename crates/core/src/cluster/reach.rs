@@ -9,13 +9,13 @@
 //! A node that does not reach most of the others is itself cut off. It reports that, and passes no
 //! member over, also not when its links work again.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_membership::Hysteresis;
 use cortado_protocol::{NodeId, content_hash};
 
 use crate::cluster::placement::Members;
+use crate::maps::SmallMap;
 
 /// A link does not work if it is not up for so long, or if something was sent and nothing
 /// acknowledged for so long.
@@ -42,7 +42,7 @@ struct Peer {
 /// The state of the links to all members.
 #[derive(Default)]
 pub(crate) struct Reach {
-    peers: BTreeMap<NodeId, Peer>,
+    peers: SmallMap<NodeId, Peer>,
     /// The unreached members, and whether this node was cut off, in the last report.
     told: (Vec<NodeId>, bool),
 }
@@ -95,14 +95,16 @@ impl Reach {
             self.peers.values_mut().for_each(|peer| peer.is_blameless |= peer.judged.is_bad());
         }
         for node in others {
-            let peer = self.peers.entry(*node).or_insert(Peer {
+            let generation = members.generation(*node);
+            let new = Peer {
                 oldest: None,
                 good_at: now,
                 pinged_at: now,
-                generation: members.generation(*node),
+                generation,
                 judged: Hysteresis::default(),
                 is_blameless: false,
-            });
+            };
+            let peer = self.peers.get_or_insert(*node, new);
             let Link { is_up, oldest } = link(*node);
             if is_up && (oldest.is_none() || oldest != peer.oldest) {
                 peer.good_at = now;
@@ -113,7 +115,6 @@ impl Reach {
                 (peer.judged, peer.is_blameless) = (Hysteresis::default(), false);
             }
             peer.judged.update(now, is_silent);
-            let generation = members.generation(*node);
             let is_doubted =
                 has_silent || members.unreached.contains_key(node) || peer.generation != generation;
             let is_due = is_doubted || has_turn((me, *node), rarely, peer.pinged_at, now);

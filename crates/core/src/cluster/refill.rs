@@ -25,7 +25,7 @@
 //! A newly added node has acknowledged nothing. While a member is away, its refill ends once all but fewer than W
 //! members have answered the first step, and none knew another log of it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
@@ -34,6 +34,7 @@ use cortado_protocol::refill::{RefillRequest, RefillStep};
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Pause before a member is asked or reminded again.
@@ -45,7 +46,7 @@ struct Round {
     number: u64,
     /// In the second step: the members that have ended the first.
     voided: Option<BTreeSet<NodeId>>,
-    ask_at: BTreeMap<NodeId, Duration>,
+    ask_at: SmallMap<NodeId, Duration>,
     answered: BTreeSet<NodeId>,
     /// When [`PlantedBug::RefillByTime`] ends it.
     planted_end: Option<Duration>,
@@ -64,7 +65,7 @@ impl Round {
             has_lost: facts.peers.lost().contains(&facts.config.node),
         };
         for node in facts.members.reachable.iter().filter(|node| !self.answered.contains(node)) {
-            if facts.take_turn(self.ask_at.entry(*node).or_default(), ASK_EVERY) {
+            if facts.take_turn(self.ask_at.get_or_default(*node), ASK_EVERY) {
                 out.send(*node, PeerMessage::Refill(request));
             }
         }
@@ -94,7 +95,7 @@ struct MemberRequest {
 #[derive(Default)]
 pub(crate) struct Refill {
     own: Option<Round>,
-    asked: BTreeMap<NodeId, MemberRequest>,
+    asked: SmallMap<NodeId, MemberRequest>,
     remind_at: Duration,
 }
 

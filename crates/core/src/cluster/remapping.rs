@@ -20,7 +20,7 @@
 
 mod planning;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
@@ -29,6 +29,7 @@ use cortado_protocol::topology::MemberMap;
 
 pub(crate) use self::planning::{RISE_AT, due_copies, raised};
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Pause before a proof or a proposal is sent again.
@@ -48,7 +49,7 @@ enum Proof {
 /// The change in progress, and the members that may cause the next one.
 #[derive(Default)]
 pub(crate) struct Remapping {
-    silent_since: BTreeMap<NodeId, Duration>,
+    silent_since: SmallMap<NodeId, Duration>,
     own: Proof,
     proved: BTreeSet<NodeId>,
     propose_at: Duration,
@@ -90,8 +91,10 @@ impl Remapping {
 
     /// Sends this node's proof. At the catalog's leader, returns the map that has to follow.
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) -> Option<MemberMap> {
-        let since = |node| (node, *self.silent_since.get(&node).unwrap_or(&facts.now));
-        self.silent_since = facts.unreached().map(since).collect();
+        let before = std::mem::take(&mut self.silent_since);
+        for node in facts.unreached() {
+            self.silent_since.insert(node, *before.get(&node).unwrap_or(&facts.now));
+        }
         let leader = facts.catalog.leader(facts.now)?;
         if matches!(self.own, Proof::Complete { send_at } if facts.now >= send_at) {
             self.own = Proof::Complete { send_at: facts.now + REPEAT_EVERY };
@@ -103,7 +106,7 @@ impl Remapping {
         let overdue = self
             .silent_since
             .iter()
-            .filter(|(_, at)| facts.now - **at >= facts.config.rereplicate_after);
+            .filter(|(_, at)| facts.now - *at >= facts.config.rereplicate_after);
         let map = planning::successor(facts, overdue.map(|(node, _)| *node), &self.proved)?;
         self.propose_at = facts.now + REPEAT_EVERY;
         Some(map)

@@ -21,6 +21,7 @@ use cortado_protocol::{NodeId, frame};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::placement::Members;
+use crate::maps::{SmallMap, map_of};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
@@ -45,7 +46,7 @@ pub struct Roster {
     on_disk: BTreeMap<NodeId, u64>,
     /// For each new member, the other members that have it on disk.
     #[serde(skip)]
-    known_by: BTreeMap<NodeId, BTreeSet<NodeId>>,
+    known_by: SmallMap<NodeId, BTreeSet<NodeId>>,
     /// Until this time, this node does not know which members were there before it.
     #[serde(skip)]
     blank_until: Duration,
@@ -111,7 +112,7 @@ impl Roster {
         for (node, generation) in &told.known {
             news |= self.meet(*node, *generation);
             if self.is_new(*node) && self.is_counted(*node, *generation) {
-                self.known_by.entry(*node).or_default().insert(from);
+                self.known_by.get_or_default(*node).insert(from);
             }
         }
         news
@@ -129,7 +130,7 @@ impl Roster {
 
     /// The members, with the generations with which they were seen.
     pub(crate) fn generations(&self) -> BTreeMap<NodeId, u64> {
-        self.known.iter().map(|(node, known)| (*node, known.generation)).collect()
+        map_of(self.known.iter().map(|(node, known)| (*node, known.generation)))
     }
 
     /// These members are on this node's disk.

@@ -3,7 +3,7 @@
 //!
 //! A page concerns one state file, and the next page follows when the peer has it on disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::peer::{Fact, PeerMessage};
@@ -12,6 +12,7 @@ use cortado_protocol::{JobId, NodeId};
 use crate::config::PlantedBug;
 use crate::effect::StateFile;
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Time after which a page is sent again.
@@ -112,13 +113,13 @@ impl Transfer {
 /// The last transfer to each peer.
 #[derive(Default)]
 pub(crate) struct StateTransfers {
-    all: BTreeMap<NodeId, Transfer>,
+    all: SmallMap<NodeId, Transfer>,
 }
 
 impl StateTransfers {
     /// Sends a peer everything, unless that has begun already. Returns whether the peer has it all.
     pub(crate) fn send(&mut self, facts: &Facts, out: &mut Outbox, to: NodeId) -> bool {
-        let transfer = self.all.entry(to).or_default();
+        let transfer = self.all.get_or_default(to);
         let has_more = matches!(transfer.position, Position::Roster) || !transfer.late.is_empty();
         match transfer.page {
             None if has_more => transfer.turn_page(facts, out, to),

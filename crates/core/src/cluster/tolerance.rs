@@ -7,6 +7,7 @@ use cortado_protocol::topology::Tolerance;
 
 use super::remapping::{RISE_AT, due_copies};
 use crate::facts::Facts;
+use crate::maps::map_of;
 
 pub(crate) fn of(facts: &Facts) -> Tolerance {
     // A voter that has lost its disk answers, but does not vote.
@@ -30,11 +31,9 @@ pub(crate) fn of(facts: &Facts) -> Tolerance {
         survives_zone: can_commit && !zones.is_empty() && zones.into_iter().all(survives),
         map: facts.map.clone(),
         away: facts.roster.all().filter(|node| !facts.members.is_reachable(*node)).collect(),
-        zones: facts
-            .roster
-            .all()
-            .filter_map(|node| Some((node, facts.zone_of(node)?.clone())))
-            .collect(),
+        zones: map_of(
+            facts.roster.all().filter_map(|node| Some((node, facts.zone_of(node)?.clone()))),
+        ),
     }
 }
 

@@ -16,6 +16,7 @@ use cortado_protocol::peer::{PeerMessage, PlaceWish};
 use cortado_protocol::{JobId, NodeId};
 
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Time without a report after which the queue drops a job.
@@ -24,7 +25,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(4);
 const LISTEN_FOR: Duration = Duration::from_millis(1500);
 
 /// Places of jobs (0 runs, 1 is next), for each coordinator to which they have to be sent.
-type Places = BTreeMap<NodeId, Vec<(JobId, u32)>>;
+type Places = SmallMap<NodeId, Vec<(JobId, u32)>>;
 
 struct Entry {
     coordinator: NodeId,
@@ -46,7 +47,7 @@ pub(crate) struct Queue {
     /// Until this time, a new controller gives no places away.
     listens_until: Option<Duration>,
     /// Time of each node's last report.
-    heard: BTreeMap<NodeId, Duration>,
+    heard: SmallMap<NodeId, Duration>,
 }
 
 impl Queue {
@@ -126,10 +127,10 @@ impl Queue {
     /// Gives free places away, and returns the places to be sent.
     fn assign(&mut self, now: Duration, live: &[NodeId], limit: usize) -> Places {
         let listening = self.listens(now, live);
-        let (mut held, mut waiting) = (BTreeMap::<u64, u64>::new(), Vec::new());
+        let (mut held, mut waiting) = (SmallMap::<u64, u64>::default(), Vec::new());
         for (job, entry) in &self.entries {
             match entry.running {
-                true => *held.entry(entry.client).or_default() += 1,
+                true => *held.get_or_default(entry.client) += 1,
                 false => waiting.push((0, entry.submitted_ms, entry.arrival, *job, entry.client)),
             }
         }
@@ -137,11 +138,11 @@ impl Queue {
         // Jobs rank by the places that their client holds once its older jobs run, and then by age.
         waiting.sort_unstable();
         for (rank, .., client) in &mut waiting {
-            let held = held.entry(*client).or_default();
+            let held = held.get_or_default(*client);
             (*rank, *held) = (*held, *held + 1);
         }
         waiting.sort_unstable();
-        let (mut places, mut position) = (Places::new(), 0);
+        let (mut places, mut position) = (Places::default(), 0);
         for (.., job, _) in waiting {
             let entry = self.entries.get_mut(&job).expect("collected from the same map");
             let place = if running < limit && !listening {
@@ -153,12 +154,12 @@ impl Queue {
                 position
             };
             if entry.place.replace(place) != Some(place) {
-                places.entry(entry.coordinator).or_default().push((job, place));
+                places.get_or_default(entry.coordinator).push((job, place));
             }
         }
         for (job, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.running) {
             if entry.place.replace(0) != Some(0) {
-                places.entry(entry.coordinator).or_default().push((*job, 0));
+                places.get_or_default(entry.coordinator).push((*job, 0));
             }
         }
         places
@@ -207,7 +208,7 @@ mod tests {
         queue.report(now, a, &wishes[1..]);
         let places = queue.assign(now, &[a], 2);
         assert_eq!(order(&queue).0, [2, 7]);
-        assert!(places[&a].contains(&(JobId(7), 0)));
+        assert!(places.get(&a).unwrap().contains(&(JobId(7), 0)));
     }
 
     #[test]
@@ -217,14 +218,14 @@ mod tests {
         queue.report(now, a, &[wish(1, 1, false)]);
         queue.report(now, b, &[wish(2, 1, false)]);
         let places = queue.assign(now, &[a, b], 1);
-        assert_eq!((&places[&a], &places[&b]), (&vec![(JobId(1), 0)], &vec![(JobId(2), 1)]));
+        assert_eq!(*places, [(a, vec![(JobId(1), 0)]), (b, vec![(JobId(2), 1)])]);
         queue.report(now, a, &[]);
         let places = queue.assign(now, &[a, b], 1);
-        assert_eq!(places, Places::from([(b, vec![(JobId(2), 0)])]));
+        assert_eq!(*places, [(b, vec![(JobId(2), 0)])]);
         // A coordinator that sent no report, and whose places did not change, gets no message.
         queue.report(now, a, &[wish(1, 1, false)]);
         let places = queue.assign(now, &[a, b], 1);
-        assert_eq!(places, Places::from([(a, vec![(JobId(1), 1)])]));
+        assert_eq!(*places, [(a, vec![(JobId(1), 1)])]);
     }
 
     #[test]

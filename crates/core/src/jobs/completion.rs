@@ -13,13 +13,14 @@
 //! The specification, manifest, receipt, result and rejected rows stay until the job is dropped. A stream keeps all
 //! batches that it has not retired, so that its events can be read after its end.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{JobId, NodeId};
 
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Pause between two questions.
@@ -62,9 +63,9 @@ impl Completion {
         if !facts.take_turn(&mut self.ask_at, ASK_EVERY) {
             return;
         }
-        let mut by_coordinator: BTreeMap<NodeId, Vec<JobId>> = BTreeMap::new();
+        let mut by_coordinator: SmallMap<NodeId, Vec<JobId>> = SmallMap::default();
         for job in facts.ledger.with_batches().filter(|job| !facts.jobs.is_done(*job)) {
-            by_coordinator.entry(facts.coordinator(job)).or_default().push(job);
+            by_coordinator.get_or_default(facts.coordinator(job)).push(job);
         }
         by_coordinator.remove(&facts.config.node);
         for (coordinator, jobs) in by_coordinator {
@@ -97,6 +98,8 @@ impl Completion {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use bytes::Bytes;
     use cortado_protocol::entry::{Entry, Source};
     use cortado_protocol::{Edge, EntryKey, SlotSet};

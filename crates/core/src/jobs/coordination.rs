@@ -34,6 +34,7 @@ use crate::jobs::progress::Progress;
 use crate::jobs::purpose::Purpose;
 use crate::jobs::sources::TableBatches;
 use crate::jobs::task::{Ending, Task, TaskOutput};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::record::block_entry;
 
@@ -67,7 +68,7 @@ pub(crate) struct Coordination {
     /// What the stages of the last jobs have done, the newest job first.
     profiles: VecDeque<(JobId, Vec<StageProfile>)>,
     /// The chunks of the results that no disk gets, until their sessions have fetched them.
-    held: BTreeMap<JobId, Vec<Run>>,
+    held: SmallMap<JobId, Vec<Run>>,
     /// Time of the last report to the admission controller, and whether it named any job.
     reported_at: Duration,
     reported_any: bool,

@@ -5,7 +5,6 @@
 //! coordinator reads it, and keeps it on disk until W nodes have it: the job may end this process again
 //! before.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::client::ErrorKind;
@@ -16,6 +15,7 @@ use cortado_protocol::{EntryKey, JobId};
 
 use crate::facts::Facts;
 use crate::jobs::log::{JobLog, job_log_entry};
+use crate::maps::SmallMap;
 
 /// Pause between two attempts to write all that is open.
 const TRY_EVERY: Duration = Duration::from_secs(2);
@@ -23,14 +23,14 @@ const TRY_EVERY: Duration = Duration::from_secs(2);
 /// Crashes that are not in their jobs' logs yet.
 #[derive(Default)]
 pub(crate) struct Crashes {
-    open: BTreeMap<EntryKey, Crash>,
+    open: SmallMap<EntryKey, Crash>,
     try_at: Duration,
 }
 
 impl Crashes {
     /// Takes in the file, which the shell has extended by the last process's end.
     pub(crate) fn restore(&mut self, crashes: Vec<(JobId, Crash)>) {
-        self.open.clear();
+        self.open = SmallMap::default();
         for (job, crash) in crashes {
             self.open.insert(entry(job, &crash).head.key, crash);
         }

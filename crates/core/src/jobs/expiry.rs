@@ -49,6 +49,7 @@ use cortado_protocol::{JobId, NodeId};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::registry::Agreement;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Time limit for the answers to a proposal.
@@ -75,7 +76,7 @@ struct Proposal {
 /// Proposals of this node.
 #[derive(Default)]
 pub(crate) struct Expiry {
-    proposals: BTreeMap<JobId, Proposal>,
+    proposals: SmallMap<JobId, Proposal>,
     /// Jobs that enough members agreed to drop. This node drops them once the proof is on disk.
     decided: BTreeMap<JobId, Forgotten>,
     /// Jobs that are not proposed again before this time.

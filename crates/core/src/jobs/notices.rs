@@ -10,6 +10,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, NodeId, SlotSet, frame, 
 
 use crate::facts::Facts;
 use crate::jobs::log::job_log_entry;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Sends notices about one job to one node.
@@ -88,13 +89,11 @@ impl Notices<'_> {
     /// Names the vacant slots of the batches of which such slots are wanted.
     fn vacant_among(&mut self, wanted: &[EdgeCoverage]) {
         let Self { facts, job, .. } = *self;
-        let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
+        let mut all = SmallMap::<_, BTreeMap<_, _>>::default();
         for part in wanted {
             let Some(index) = facts.ledger.edge(job, part.edge) else { continue };
             let is_wanted = |(_, vacant): &(u64, SlotSet)| !vacant.and(part.slots).is_empty();
-            all.entry(part.edge)
-                .or_default()
-                .extend(index.sparse(&part.coverage).filter(is_wanted));
+            all.get_or_default(part.edge).extend(index.sparse(&part.coverage).filter(is_wanted));
         }
         for (edge, batches) in all {
             for batches in Vec::from_iter(batches).chunks(limits::BATCHES_PER_ANSWER) {

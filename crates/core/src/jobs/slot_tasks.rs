@@ -41,6 +41,7 @@ use crate::jobs::purpose::{Purpose, WorkKey};
 use crate::jobs::slow::ASK_AGAIN_AFTER;
 use crate::jobs::sources::{Lack, of_log, outrun, shards_moved, whole_log};
 use crate::jobs::task::{Task, TaskOutput};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
 use crate::streams::shard_work::ShardRequest;
@@ -253,7 +254,7 @@ pub(crate) struct SlotTasks {
     sent: BTreeMap<WorkKey, Sent>,
     pub(crate) exchange: Exchange,
     /// The plans that coordinators have lent, and the time when they were last used.
-    lent: BTreeMap<JobId, (Duration, Arc<BoundPlan>)>,
+    lent: SmallMap<JobId, (Duration, Arc<BoundPlan>)>,
     ids: IdCache,
     pub(crate) hosting: Hosting,
 }
@@ -336,7 +337,9 @@ impl SlotTasks {
             plan => plan.ok(),
         };
         request.lent = None;
-        self.lent.extend(lent.clone().map(|plan| (*job, (facts.now, plan))));
+        if let Some(plan) = lent {
+            self.lent.insert(*job, (facts.now, Arc::clone(plan)));
+        }
         true
     }
 

@@ -16,6 +16,7 @@ use crate::facts::Facts;
 use crate::jobs::log::{drops_batches, job_entry};
 use crate::jobs::purpose::{Mapping, Purpose};
 use crate::jobs::task::TaskOutput;
+use crate::maps::SmallMap;
 use crate::storage::intake;
 use crate::storage::ledger::{Durable, Taken};
 use crate::storage::record::{MovedRecord, RecordRef};
@@ -180,7 +181,7 @@ impl Core {
         if !self.may_count(from, log) {
             return;
         }
-        let mut committed: BTreeMap<JobId, BTreeMap<Edge, Coverage>> = BTreeMap::new();
+        let mut committed: SmallMap<JobId, BTreeMap<Edge, Coverage>> = SmallMap::default();
         for (key, slots) in entries {
             if from != self.facts.config.node && self.notices(from, key.job).forgotten() {
                 continue;
@@ -188,7 +189,7 @@ impl Core {
             let done = self.replicator.stored(&self.facts, &mut self.out, from, (key, slots));
             let Some((entry, own)) = done else { continue };
             if key.edge.is_publisher() {
-                let of_job = committed.entry(key.job).or_default();
+                let of_job = committed.get_or_default(key.job);
                 of_job.entry(key.edge).or_default().insert(key.number);
             }
             if entry.head.is_share() {

@@ -83,7 +83,7 @@ impl Core {
             revoked,
             self.catalog(),
             self.tolerance(),
-            pg_addrs,
+            &*pg_addrs,
         ));
         self.out.reply_with(ticket, ClientResponse::Cluster(view), tail);
     }

@@ -26,6 +26,7 @@ use cortado_protocol::{Coverage, Edge, EntryKey, JobId, LogId, NodeId, SlotSet};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::notices::Notices;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::JobIndex;
 
@@ -131,7 +132,7 @@ pub(crate) struct Handoff {
     /// The nodes that have received, in this view, the promises about a stream's windows.
     told: BTreeSet<(JobId, NodeId)>,
     /// The proofs for which recovering members wait.
-    proofs: BTreeMap<NodeId, Proof>,
+    proofs: SmallMap<NodeId, Proof>,
     /// The entries that are not proved for the next topology yet.
     unspread: Vec<(JobId, Numbers)>,
     draining: bool,
@@ -313,7 +314,7 @@ impl Handoff {
         if peers.is_empty() || facts.config.planted == Some(PlantedBug::ForgetHandoff) {
             return;
         }
-        let mut done: BTreeMap<NodeId, Vec<Hashed>> = BTreeMap::new();
+        let mut done: SmallMap<NodeId, Vec<Hashed>> = SmallMap::default();
         for (job, held) in facts.ledger.jobs() {
             if self.settled.contains(&job) {
                 continue;
@@ -334,7 +335,7 @@ impl Handoff {
                 match hash.filter(|_| !self.done.other.contains(&(job, peer))) {
                     None => self.offer(facts, out, (job, held), peer),
                     Some(hash) if !self.wanted_by(facts, job, peer).is_empty() => {
-                        done.entry(peer).or_default().push((job, hash));
+                        done.get_or_default(peer).push((job, hash));
                     }
                     Some(_) => {}
                 }

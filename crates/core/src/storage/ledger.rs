@@ -28,6 +28,7 @@ use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 use crate::config::{Config, PlantedBug};
 use crate::effect::Effect;
 use crate::jobs::log::job_entry;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::record::{Group, Located, MovedRecord, RecordRef, head_len};
 
@@ -71,7 +72,7 @@ pub struct Ledger {
     /// Jobs whose index has changed since the last count.
     changed: BTreeSet<JobId>,
     /// Jobs, and streams (`true`), whose batches were offered while the index was full, and when last.
-    pressing: BTreeMap<(bool, JobId), Duration>,
+    pressing: SmallMap<(bool, JobId), Duration>,
     /// Groups of the batches of streams that are forgotten, until the log may drop them.
     leaving: BTreeMap<JobId, BTreeSet<Group>>,
     /// The nodes that wait for an entry to be durable here, and for which slots.
@@ -603,7 +604,7 @@ impl Ledger {
         out: &mut Outbox,
         records: &[(u64, RecordRef)],
     ) -> Vec<Durable> {
-        let mut answers: BTreeMap<NodeId, Vec<(EntryKey, SlotSet)>> = BTreeMap::new();
+        let mut answers: SmallMap<NodeId, Vec<(EntryKey, SlotSet)>> = SmallMap::default();
         let mut all = Vec::with_capacity(records.len());
         for (ticket, record) in records {
             let Some(Appending { key, moved, job_entry, .. }) = self.ended(*ticket) else {
@@ -624,7 +625,7 @@ impl Ledger {
             let (done, open): (Vec<_>, Vec<_>) =
                 waiting.partition(|(_, slots)| durable.contains_all(*slots));
             for (to, slots) in done {
-                answers.entry(to).or_default().push((key, slots));
+                answers.get_or_default(to).push((key, slots));
             }
             if !open.is_empty() {
                 self.waiting.insert(key, open);

@@ -24,6 +24,7 @@ use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::{DONE, SEALED, dropped};
+use crate::maps::SmallMap;
 use crate::outbox::{Outbox, outcome_of};
 use crate::storage::ledger::index::without_age;
 
@@ -55,8 +56,8 @@ pub(crate) type Failed = (EntryKey, ClientError);
 
 struct Outstanding {
     entry: Entry,
-    copies: BTreeMap<NodeId, SlotSet>,
-    sent: BTreeMap<NodeId, SlotSet>,
+    copies: SmallMap<NodeId, SlotSet>,
+    sent: SmallMap<NodeId, SlotSet>,
     /// A restore may send an entry that the coordinator writes again meanwhile.
     askers: Vec<Asker>,
     since: Duration,
@@ -113,8 +114,8 @@ impl Outstanding {
     }
 
     fn is_durable(&self, facts: &Facts) -> bool {
-        let copies = Vec::from_iter(self.copies.iter().map(|(node, slots)| (*node, *slots)));
-        facts.map.safe_slots(&copies, facts.first_min_copies()).contains_all(self.entry.head.slots)
+        let safe = facts.map.safe_slots(&self.copies, facts.first_min_copies());
+        safe.contains_all(self.entry.head.slots)
     }
 
     /// Why the entry is not done, as a sentence.
@@ -138,8 +139,7 @@ impl Outstanding {
         let placement = facts.placement(self.entry.head.key.job);
         let with_room = placement.by_owner.iter().copied();
         let with_room = with_room.filter(|(owner, _)| !facts.peers.full.contains(owner));
-        let stored = self.copies.iter().map(|(node, slots)| (*node, *slots));
-        let possible = Vec::from_iter(with_room.chain(stored));
+        let possible = Vec::from_iter(with_room.chain(self.copies.iter().copied()));
         let safe = facts.map.safe_slots(&possible, facts.first_min_copies());
         !safe.contains_all(self.entry.head.slots)
     }
@@ -234,8 +234,8 @@ impl Replicator {
         }
         let outstanding = Outstanding {
             entry,
-            copies: BTreeMap::new(),
-            sent: BTreeMap::new(),
+            copies: SmallMap::default(),
+            sent: SmallMap::default(),
             askers: vec![asker],
             since: facts.now,
             sent_at: facts.now,
@@ -255,7 +255,7 @@ impl Replicator {
         // With no more nodes than replicas, all owners get the same bytes.
         let mut encoded = (SlotSet::EMPTY, Bytes::new());
         for (owner, slots) in &placement.by_owner {
-            let sent = outstanding.sent.entry(*owner).or_default();
+            let sent = outstanding.sent.get_or_default(*owner);
             let wanted = slots.and(outstanding.entry.head.slots).minus(*sent);
             if !wanted.is_empty() {
                 *sent = sent.or(wanted);
@@ -281,7 +281,7 @@ impl Replicator {
         }
         let name = self.find(key, slots)?;
         let outstanding = self.outstanding.get_mut(&name)?;
-        let copies = outstanding.copies.entry(from).or_default();
+        let copies = outstanding.copies.get_or_default(from);
         *copies = copies.or(slots);
         if !outstanding.is_durable(facts) || outstanding.may_miss_seal(facts) {
             return None;

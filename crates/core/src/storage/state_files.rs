@@ -16,6 +16,7 @@ use cortado_catalog::Journal;
 use cortado_protocol::{Edge, JobId, NodeId};
 
 use crate::effect::{Effect, StateFile};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// An action that waits until a file is on disk.
@@ -65,17 +66,17 @@ pub(crate) struct Question {
 /// The changed files, and the actions that wait for them.
 #[derive(Default)]
 pub(crate) struct StateFiles {
-    dirty: BTreeMap<StateFile, Vec<Then>>,
+    dirty: SmallMap<StateFile, Vec<Then>>,
     /// In the order of their tickets.
     under_way: Vec<(u64, StateFile, Vec<Then>)>,
     /// What the files of the catalog have.
-    journals: BTreeMap<StateFile, Journal>,
+    journals: SmallMap<StateFile, Journal>,
 }
 
 impl StateFiles {
     /// Marks a file as changed; `then` follows once it is on disk.
     pub(crate) fn save(&mut self, file: StateFile, then: Option<Then>) {
-        self.dirty.entry(file).or_default().extend(then);
+        self.dirty.get_or_default(file).extend(then);
     }
 
     /// Returns `then` if the file on disk is up to date. If it is being written, `then` follows that.
@@ -99,7 +100,7 @@ impl StateFiles {
         if self.is_under_way(file) {
             self.journals.remove(&file);
         }
-        self.journals.entry(file).or_default()
+        self.journals.get_or_default(file)
     }
 
     /// Passes a file that is due to the shell.

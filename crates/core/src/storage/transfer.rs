@@ -14,6 +14,7 @@ use crate::cluster::room::Room;
 use crate::facts::Facts;
 use crate::jobs::purpose::{Fetch, Purpose};
 use crate::jobs::task::{Task, TaskOutput};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::excerpt::Excerpt;
 
@@ -40,7 +41,7 @@ struct Open {
 #[derive(Default)]
 pub(crate) struct Transfers {
     /// Fetches of each peer, the next one first.
-    waiting: BTreeMap<NodeId, VecDeque<Open>>,
+    waiting: SmallMap<NodeId, VecDeque<Open>>,
     /// Those of all peers for which entries are being read.
     reading: Vec<Open>,
 }
@@ -57,7 +58,7 @@ impl Transfers {
         let left = if urgent { FETCH_BYTES } else { facts.config.memory.link.div_ceil(PARTS) };
         let wanted = wanted.iter().cloned().collect();
         let open = Open { fetch, wanted, left, reading: Vec::new(), bytes: 0 };
-        self.waiting.entry(fetch.from).or_default().push_back(open);
+        self.waiting.get_or_default(fetch.from).push_back(open);
     }
 
     /// Peers with unfinished fetches.
@@ -106,7 +107,7 @@ impl Transfers {
             TaskOutput::Unreadable(_) => asked.iter().for_each(|located| open.put_back(*located)),
             other => tracing::error!(?other, "reading entries gave something else"),
         }
-        self.waiting.entry(fetch.from).or_default().push_back(open);
+        self.waiting.get_or_default(fetch.from).push_back(open);
     }
 
     /// The peer can't be reached, or was restarted: drops its fetches.

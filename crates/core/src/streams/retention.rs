@@ -55,6 +55,7 @@ use cortado_protocol::stream::Floors;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
 use serde::{Deserialize, Serialize};
 
+use crate::maps::SmallMap;
 use crate::streams::vote::{Proposal, Vote};
 
 /// The promises of this node about one stream.
@@ -92,11 +93,11 @@ pub struct Retention {
     /// Votes on the seals of publishers.
     votes: BTreeMap<(JobId, Edge), Vote>,
     /// Floors that are on disk and that the ledger does not follow yet, with the time at which it will. Not stored.
-    lingering: BTreeMap<JobId, VecDeque<(Duration, Floors)>>,
+    lingering: SmallMap<JobId, VecDeque<(Duration, Floors)>>,
     /// The last time that was granted, and the node that has asked for it. Not stored.
-    granted: BTreeMap<JobId, (i64, NodeId)>,
+    granted: SmallMap<JobId, (i64, NodeId)>,
     /// The ticket of each purge in progress, its coordinator and the time of its floors. Not stored.
-    purges: BTreeMap<JobId, (u64, (NodeId, i64))>,
+    purges: SmallMap<JobId, (u64, (NodeId, i64))>,
 }
 
 /// How long batches and parts stay after a compaction has replaced them. A reader that takes longer begins again.
@@ -205,7 +206,7 @@ impl Retention {
 
     /// The ledger is to follow these floors after a while.
     pub(crate) fn linger(&mut self, now: Duration, job: JobId, floors: Floors) {
-        let waiting = self.lingering.entry(job).or_default();
+        let waiting = self.lingering.get_or_default(job);
         // Floors may be long, so only the next and the newest ones are kept.
         waiting.truncate(1);
         waiting.push_back((now + LINGER, floors));
@@ -217,15 +218,16 @@ impl Retention {
         now: Duration,
         is_crowded: impl Fn(JobId) -> bool,
     ) -> Vec<(JobId, Floors)> {
-        let due = self.lingering.iter_mut().filter_map(|(job, waiting)| {
-            let due = if is_crowded(*job) {
-                waiting.pop_back()
-            } else {
-                waiting.pop_front_if(|(at, _)| now >= *at)
+        let mut all = Vec::new();
+        self.lingering.retain(|job, waiting| {
+            let due = match is_crowded(*job) {
+                true => waiting.pop_back(),
+                false => waiting.pop_front_if(|(at, _)| now >= *at),
             };
-            Some((*job, due?.1))
+            all.extend(due.map(|(_, floors)| (*job, floors)));
+            !waiting.is_empty()
         });
-        due.collect()
+        all
     }
 
     /// The ledger follows the floors of this time, so it must not go back to earlier ones.
@@ -233,7 +235,6 @@ impl Retention {
         if let Some(waiting) = self.lingering.get_mut(&job) {
             waiting.retain(|(_, floors)| floors.before_ms > before_ms);
         }
-        self.lingering.retain(|_, waiting| !waiting.is_empty());
     }
 
     /// The ticket of a purge. A repeated one keeps its ticket.
@@ -249,7 +250,7 @@ impl Retention {
 
     pub(crate) fn end_purge(&mut self, ticket: u64) -> Option<(JobId, (NodeId, i64))> {
         self.purges
-            .extract_if(.., |_, (own, _)| *own == ticket)
+            .extract_if(|_, (own, _)| *own == ticket)
             .next()
             .map(|(job, (_, asked))| (job, asked))
     }

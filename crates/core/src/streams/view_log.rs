@@ -11,6 +11,7 @@ use cortado_protocol::view::{FailedEvents, FailedPanes, ViewId, ViewSpec};
 use cortado_stream::Webhook;
 
 use super::definition::DefinitionError;
+use crate::maps::SmallMap;
 
 /// A view.
 #[derive(Clone, Debug)]
@@ -89,13 +90,13 @@ pub struct ViewLog {
     /// The successor of each view that has handed its place over.
     heirs: BTreeMap<ViewId, ViewId>,
     /// The newest options of the views that were altered.
-    options: BTreeMap<ViewId, (u32, ViewSpec)>,
+    options: SmallMap<ViewId, (u32, ViewSpec)>,
     /// The greatest version of any options.
     pub(super) version: u32,
     /// The gaps of which queries do not warn, each under the last id of its view.
-    acknowledged: BTreeMap<ViewId, ViewGaps>,
+    acknowledged: SmallMap<ViewId, ViewGaps>,
     /// Likewise, each acknowledgement of failed events. A later one repeats earlier ones, so they are never added up.
-    accepted: BTreeMap<ViewId, BTreeSet<FailedPanes>>,
+    accepted: SmallMap<ViewId, BTreeSet<FailedPanes>>,
 }
 
 impl ViewLog {
@@ -142,7 +143,7 @@ impl ViewLog {
     }
 
     pub(crate) fn accept(&mut self, id: ViewId, failures: impl IntoIterator<Item = FailedPanes>) {
-        self.accepted.entry(self.last_heir(id)).or_default().extend(failures);
+        self.accepted.get_or_default(self.last_heir(id)).extend(failures);
     }
 
     /// Whether an acknowledgement has named just these events. Retirement joins panes, which adds their digests. Retired
@@ -162,7 +163,7 @@ impl ViewLog {
     }
 
     pub(crate) fn acknowledge(&mut self, id: ViewId, gaps: &ViewGaps) {
-        self.acknowledged.entry(self.last_heir(id)).or_default().join(gaps);
+        self.acknowledged.get_or_default(self.last_heir(id)).join(gaps);
     }
 
     /// The gaps of a view of which queries do not warn.

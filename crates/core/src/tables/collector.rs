@@ -14,6 +14,7 @@ use cortado_protocol::JobId;
 
 use crate::config::PlantedBug;
 use crate::facts::Facts;
+use crate::maps::map_of;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The least length of a period of the catalog.
@@ -45,9 +46,8 @@ impl Collector {
             facts.catalog.state().filter(|_| facts.take_turn(&mut self.look_at, LOOK_EVERY))?;
         let (unlisted, leases) = (self.unlisted(facts, state), state.leases());
         let closed = unlisted.iter().filter(|part| !leases.is_open(part.version()));
-        self.garbage = closed
-            .map(|part| (*part, *self.garbage.get(part).unwrap_or(&state.version())))
-            .collect();
+        let since = |part: &JobId| (*part, *self.garbage.get(part).unwrap_or(&state.version()));
+        self.garbage = map_of(closed.map(since));
         let unread =
             self.garbage.extract_if(.., |part, since| !leases.are_read(part.version()..*since));
         let parts = BTreeSet::from_iter(unread.map(|(part, _)| part));

@@ -1,6 +1,5 @@
 //! Reads entries for a backup, and takes those of a restore.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
@@ -17,6 +16,7 @@ use crate::facts::Facts;
 use crate::jobs::log::job_entry;
 use crate::jobs::purpose::{Origin, Purpose};
 use crate::jobs::task::{Task, TaskOutput};
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// How long the fragments of an entry wait for the next one.
@@ -48,7 +48,7 @@ pub(crate) fn serve(
 
 /// The entries of which clients have sent the first fragments, by their hashes.
 #[derive(Default)]
-pub(crate) struct Reassembly(BTreeMap<u64, (Duration, Vec<u8>)>);
+pub(crate) struct Reassembly(SmallMap<u64, (Duration, Vec<u8>)>);
 
 impl Reassembly {
     /// Returns the entry that a fragment completes.

@@ -13,6 +13,7 @@ use cortado_protocol::view::ViewId;
 use super::names;
 use crate::facts::Facts;
 use crate::jobs::room;
+use crate::maps::map_of;
 use crate::streams::view_log::ViewLog;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -63,7 +64,7 @@ impl Upkeep {
         let is_whole = facts.away() == 0 && facts.vouches(facts.config.node);
         let unknown = pending.iter().filter(|load| is_whole && !facts.knows(**load));
         self.unknown =
-            unknown.map(|load| (*load, *self.unknown.get(load).unwrap_or(&facts.now))).collect();
+            map_of(unknown.map(|load| (*load, *self.unknown.get(load).unwrap_or(&facts.now))));
         let garbage =
             state.garbage().into_iter().filter(|load| facts.is_coordinator(*load)).take(AT_ONCE);
         let of_garbage = garbage.filter_map(|load| Some((load, of_garbage(facts, load)?)));
@@ -112,7 +113,7 @@ impl Upkeep {
                 .max()?;
             facts.is_coordinator(job).then_some((job, newest))
         });
-        let before = std::mem::replace(&mut self.reading, reading.collect());
+        let before = std::mem::replace(&mut self.reading, map_of(reading));
         let lasting = before.into_iter().filter(|(job, _)| self.reading.contains_key(job));
         lasting
             .map(|(job, version)| (job, Duty::Change(Change::Hold(Lease { version, session: 0 }))))

@@ -40,7 +40,7 @@ impl Coordination {
             // The nodes that are asked now report again what is missing.
             active.missing.clear();
         }
-        active.workers.extend(schedule.by_node().into_keys());
+        active.workers.extend(schedule.by_node().keys());
     }
 
     /// Tells the nodes that were asked for tasks which of them still count: now and then, and when the stages are over.

@@ -9,8 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::{NodeId, Slot, SlotSet};
 
+use crate::maps::SmallMap;
+
 /// The partitions that each node gets.
-pub(super) type Tasks = BTreeMap<NodeId, SlotSet>;
+pub(super) type Tasks = SmallMap<NodeId, SlotSet>;
 
 /// A partition and its node.
 struct Placed {
@@ -55,9 +57,9 @@ pub(super) fn place(
             *loads.entry(to).or_default() += *bytes;
         }
     }
-    let mut tasks = Tasks::new();
+    let mut tasks = Tasks::default();
     for Placed { partition, node, .. } in placed {
-        tasks.entry(node).or_default().insert(partition);
+        tasks.get_or_default(node).insert(partition);
     }
     if let Some(first) = tasks.values_mut().next() {
         *first = first.or(empty);

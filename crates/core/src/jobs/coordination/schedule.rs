@@ -32,6 +32,7 @@ use crate::jobs::progress::{MissingLoad, StageProgress};
 use crate::jobs::slow::{self, ASK_AGAIN_AFTER, SLOW_AFTER};
 use crate::jobs::sources::TableBatches;
 use crate::jobs::stream_source;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 
 /// Longest plan that goes with each request. A worker fetches and logs a longer one.
@@ -77,7 +78,7 @@ pub(crate) struct Schedule {
     stored: Vec<Vec<u64>>,
     attempts: BTreeMap<u64, Attempt>,
     /// The owners that could not complete a slot for a stage. A full disk is a cause: it can't take the missing batches.
-    tried: BTreeMap<(u8, Slot), Vec<NodeId>>,
+    tried: SmallMap<(u8, Slot), Vec<NodeId>>,
     /// The last batches of a load that no owner could get, with the stage and the slots that wait for them.
     lacking: Option<(u8, SlotSet, MissingLoad)>,
     /// Nodes that were slow, or could not exchange pieces. They get only what no other node can do.
@@ -409,7 +410,7 @@ impl Schedule {
             Some(lacked.and(partitions)).filter(|slots| !slots.is_empty()).unwrap_or(partitions);
         let (placement, mut everywhere) = (facts.placement(holder), false);
         for slot in slots.iter() {
-            let tried = self.tried.entry((stage, slot)).or_default();
+            let tried = self.tried.get_or_default((stage, slot));
             tried.push(node);
             if placement.owners(slot).all(|owner| tried.contains(&owner)) {
                 self.tried.remove(&(stage, slot));
@@ -448,11 +449,9 @@ impl Schedule {
     }
 
     /// The attempts that count, by node.
-    pub(super) fn by_node(&self) -> BTreeMap<NodeId, Vec<u64>> {
-        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        self.attempts
-            .iter()
-            .for_each(|(id, attempt)| all.entry(attempt.node).or_default().push(*id));
+    pub(super) fn by_node(&self) -> SmallMap<NodeId, Vec<u64>> {
+        let mut all = SmallMap::<_, Vec<_>>::default();
+        self.attempts.iter().for_each(|(id, attempt)| all.get_or_default(attempt.node).push(*id));
         all
     }
 

@@ -1,6 +1,5 @@
 //! A fold of a stream before it runs: what it needs of the log, and the id indexes that it works with.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use cortado_views::FoldRequest;
 use cortado_windows::Wanted;
 
 use crate::facts::Facts;
+use crate::maps::{SmallMap, map_of};
 use crate::streams::shard_work::Destination;
 use crate::streams::task::slots::{FoldTask, Target};
 
@@ -85,13 +85,13 @@ struct Cached {
 /// The id indexes of all streams. One fold of a stream runs at a time, so that each finds the ids of the last one.
 /// Folds with mixed keys find events in other slots, so they have indexes of their own.
 #[derive(Default)]
-pub(super) struct IdCache(BTreeMap<(JobId, bool), Cached>);
+pub(super) struct IdCache(SmallMap<(JobId, bool), Cached>);
 
 impl IdCache {
     pub(super) fn is_in_use(&self, job: JobId) -> bool {
         self.0
-            .range((job, false)..=(job, true))
-            .any(|(_, cached)| Arc::strong_count(&cached.ids) > 1)
+            .iter()
+            .any(|((other, _), cached)| *other == job && Arc::strong_count(&cached.ids) > 1)
     }
 
     /// The batches and parts that a fold may read. These are all that are near, unless it `trusts` the index.
@@ -133,7 +133,7 @@ impl IdCache {
         let (ids, now, memory) = (kept.unwrap_or_default(), facts.now, facts.config.memory.fold);
         let horizon = Duration::from_millis(horizon_ms.unsigned_abs());
         self.0.insert(key, Cached { ids: Arc::clone(&ids), used: now, horizon });
-        let batches = needs.iter().cloned().collect();
+        let batches = map_of(needs.iter().cloned());
         let entries = facts.located(job, needs.iter(), fold.read_slots(facts, job, slots));
         let ids_memory = facts.config.memory.ids / self.0.len();
         let destination = if let Fold::Views(_, to) = fold { to.clone() } else { None };

@@ -14,6 +14,7 @@ use cortado_views::{Address, Fences, Run};
 
 use crate::facts::Facts;
 use crate::jobs::sources::{Lack, of_log, whole_log};
+use crate::maps::SmallMap;
 use crate::storage::excerpt::Excerpt;
 use crate::streams::shard_work::{Inputs, ShardRequest, ShardWork};
 use crate::streams::task::shard_reader::{Segment, ShardReader};
@@ -24,7 +25,7 @@ const LEASE: Duration = Duration::from_secs(60);
 
 /// The memory of this host, by stream and coordinator.
 #[derive(Default)]
-pub(crate) struct Hosting(BTreeMap<(JobId, NodeId), Lease>);
+pub(crate) struct Hosting(SmallMap<(JobId, NodeId), Lease>);
 
 /// What this host keeps for one coordinator of a stream.
 #[derive(Debug, Default)]
@@ -33,9 +34,9 @@ pub(crate) struct Lease {
     /// By name and shard.
     segments: BTreeMap<(u64, Slot), Bytes>,
     /// By fold and slots.
-    parcels: BTreeMap<(u64, SlotSet), Bytes>,
+    parcels: SmallMap<(u64, SlotSet), Bytes>,
     /// The first bytes of a parcel, by its sender.
-    arriving: BTreeMap<NodeId, ((u64, SlotSet), Vec<u8>)>,
+    arriving: SmallMap<NodeId, ((u64, SlotSet), Vec<u8>)>,
     fences: Fences,
 }
 
@@ -106,7 +107,7 @@ impl Lease {
             reader: self.reader(facts, job, &request.work.inputs())?,
             parcels: self
                 .parcels
-                .extract_if(.., |(fold, _), _| is_absorbed(*fold))
+                .extract_if(|(fold, _), _| is_absorbed(*fold))
                 .map(|(_, bytes)| bytes)
                 .collect(),
             jumps: facts.jobs.get(job)?.stream().heritage.jumps.clone(),
@@ -165,7 +166,7 @@ impl Lease {
 impl Hosting {
     /// What is kept for a coordinator. It stays for longer.
     pub(crate) fn lease(&mut self, now: Duration, job: JobId, coordinator: NodeId) -> &mut Lease {
-        let lease = self.0.entry((job, coordinator)).or_default();
+        let lease = self.0.get_or_default((job, coordinator));
         lease.until = now + LEASE;
         lease
     }

@@ -1,7 +1,6 @@
 //! The batches of a task, read from this node's log for the engine.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cortado_engine::FinalError;
@@ -19,12 +18,13 @@ use cortado_stream::rekey::Rekeying;
 use cortado_stream::{Scan, SchemaSet, StreamPlan, VisitDelta, map_uncommitted, scan_slot};
 
 use crate::jobs::log::{BoundPlan, job_entry};
+use crate::maps::SmallMap;
 use crate::storage::excerpt::{home_of, visit_block};
 use crate::storage::reading::{ScratchOf, Stop, read_entry};
 use crate::storage::record::Located;
 use crate::streams::task::shard_reader::ViewScan;
 
-type DeltasBySlot = BTreeMap<Slot, Vec<(Batch, Bytes)>>;
+type DeltasBySlot = SmallMap<Slot, Vec<(Batch, Bytes)>>;
 type Visit<'v> = &'v mut dyn FnMut(Held<'_>) -> Result<(), FinalError>;
 
 /// The stored batches that one task reads.
@@ -157,7 +157,7 @@ impl LoggedBatches<'_> {
         self.entries(&first, self.partitions, |entry, held| {
             let batch = (entry.head.key.edge, entry.head.key.number);
             for (slot, delta) in entry.deltas().filter(|(slot, _)| held.contains(*slot)) {
-                deltas.entry(slot).or_default().push((batch, delta));
+                deltas.get_or_default(slot).push((batch, delta));
             }
             Ok(())
         })
@@ -239,7 +239,7 @@ fn uncommitted(
     plan: &StreamPlan,
     files: &[SchemaFile],
 ) -> Result<DeltasBySlot, FinalError> {
-    let mut deltas = DeltasBySlot::new();
+    let mut deltas = DeltasBySlot::default();
     if stream.cut.uncommitted.is_empty() {
         return Ok(deltas);
     }
@@ -249,7 +249,7 @@ fn uncommitted(
         map_uncommitted(plan, &schemas, stream.slots.into(), &stream.cut.uncommitted)?
     {
         for (slot, delta) in mapped.deltas {
-            deltas.entry(slot).or_default().push((batch, delta));
+            deltas.get_or_default(slot).push((batch, delta));
         }
     }
     Ok(deltas)

@@ -12,6 +12,7 @@ use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage};
 use cortado_protocol::{Coverage, Edge, JobId, NodeId};
 
 use crate::facts::Facts;
+use crate::maps::SmallMap;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
 
@@ -76,11 +77,11 @@ struct Fetching {
 /// Offers and fetches of all jobs.
 #[derive(Default)]
 pub(crate) struct Incoming {
-    offers: BTreeMap<JobId, BTreeMap<NodeId, Offered>>,
+    offers: BTreeMap<JobId, SmallMap<NodeId, Offered>>,
     /// One fetch for each job at most, so that several holders do not send the same.
     active: BTreeMap<JobId, Fetching>,
     /// Jobs that found a class full.
-    waiting: BTreeMap<FetchClass, BTreeSet<JobId>>,
+    waiting: SmallMap<FetchClass, BTreeSet<JobId>>,
     give_way_until: Duration,
 }
 
@@ -110,7 +111,7 @@ impl Incoming {
             return;
         }
         say_have(facts, out, from, job, round, &page, true);
-        let offered = self.offers.entry(job).or_default().entry(from).or_default();
+        let offered = self.offers.entry(job).or_default().get_or_default(from);
         if offered.round != round {
             *offered = Offered { round, ..Offered::default() };
         }
@@ -164,15 +165,15 @@ impl Incoming {
 
     fn next_waiting(&mut self, now: Duration) -> Option<JobId> {
         self.waiting.retain(|_, jobs| !jobs.is_empty());
-        let free = self.waiting.iter().filter(|(class, _)| self.has_room(now, **class));
-        let (&class, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
+        let free = self.waiting.iter().filter(|(class, _)| self.has_room(now, *class));
+        let &(class, _) = free.min_by_key(|(_, jobs)| jobs.first())?;
         self.waiting.get_mut(&class)?.pop_first()
     }
 
     /// Fetches what is still missing of a job from the first holder whose class has room.
     fn fetch_offered(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
         let Some(mut offers) = self.offers.remove(&job) else { return };
-        for (from, offered) in &mut offers {
+        offers.retain(|from, offered| {
             while !self.active.contains_key(&job)
                 && let Some(page) = offered.pages.pop_front()
             {
@@ -185,14 +186,14 @@ impl Incoming {
                 let class = FetchClass::of(*from, job, &wanted);
                 if !self.has_room(facts.now, class) {
                     offered.pages.push_front(page);
-                    self.waiting.entry(class).or_default().insert(job);
+                    self.waiting.get_or_default(class).insert(job);
                     break;
                 }
                 let page = Page { job, class, offer: offered.round, parts: page };
                 self.fetch_page(facts, out, page, wanted);
             }
-        }
-        offers.retain(|_, offered| !offered.pages.is_empty());
+            !offered.pages.is_empty()
+        });
         if !offers.is_empty() {
             self.offers.insert(job, offers);
         }
@@ -221,7 +222,7 @@ impl Incoming {
             return self.fetch_page(facts, out, page, wanted);
         }
         let offers = self.offers.entry(job).or_default();
-        let offered = offers.entry(class.from).or_insert(Offered { round, ..Offered::default() });
+        let offered = offers.get_or_insert(class.from, Offered { round, ..Offered::default() });
         if offered.round == round {
             offered.pages.push_front(page.parts);
         }

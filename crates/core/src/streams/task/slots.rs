@@ -8,10 +8,10 @@ use cortado_protocol::limits::CLIENT_FRAME_BYTES;
 use cortado_protocol::stream::StoredEvent;
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{stored_events, without_columns};
-use std::collections::BTreeMap;
 
 pub(crate) use self::fold::{FoldTask, Target};
 use super::summary_of;
+use crate::maps::SmallMap;
 use crate::storage::reading::{Records, Stop, for_each};
 use crate::storage::record::Located;
 
@@ -28,7 +28,8 @@ pub(crate) fn events(
     memory: usize,
 ) -> Result<Vec<(Slot, Bytes)>, Stop> {
     if entries.first().is_some_and(|(key, ..)| key.edge.is_part()) {
-        let mut all = BTreeMap::from_iter(slots.iter().map(|slot| (slot, Bytes::new())));
+        let mut all = SmallMap::default();
+        slots.iter().for_each(|slot| _ = all.insert(slot, Bytes::new()));
         for_each(entries, records, |entry, wanted| {
             for (slot, delta) in entry.deltas().filter(|(slot, _)| wanted.contains(*slot)) {
                 all.insert(slot, without_columns(delta)?);

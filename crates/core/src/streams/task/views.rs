@@ -1,6 +1,5 @@
 //! The tasks of a coordinator for its views.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use cortado_views::{Address, Baseline, Manifest, Pinned, Run, TreeError, absorb}
 
 use super::parts::read;
 use super::values::StreamOutput;
+use crate::maps::map_of;
 use crate::storage::reading::{Records, Stop};
 use crate::storage::record::Located;
 use crate::streams::definition::DefinitionError;
@@ -129,7 +129,7 @@ fn extents_of(runs: &[Run], image: &Image) -> Vec<Extent> {
     let stripes =
         runs.iter().flat_map(|run| &run.stripes).filter(|stripe| stripe.shards != SlotSet::META);
     let mut extents = Vec::new();
-    for (address, stripe) in BTreeMap::from_iter(stripes.map(|stripe| (stripe.address, stripe))) {
+    for (address, stripe) in map_of(stripes.map(|stripe| (stripe.address, stripe))) {
         let Address::Log(edge, number) = address else { continue };
         if image.heritage.floors.as_ref().is_some_and(|floors| floors.is_gone(edge, number)) {
             continue;

@@ -1,7 +1,6 @@
 //! The task that folds some slots of a stream, from this node's log.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use cortado_views::{FoldRequest, TreeError, fold_slots, fold_views};
 use cortado_windows::{Wanted, fold_windows};
 
 use crate::jobs::log::BoundPlan;
+use crate::maps::SmallMap;
 use crate::storage::excerpt::visit_block;
 use crate::storage::reading::{Records, ScratchOf, Stop, for_each, read_entry};
 use crate::storage::record::Located;
@@ -120,10 +120,10 @@ impl FoldTask {
         names: PartNames,
         mut outputs: Vec<(Slot, Bytes)>,
     ) -> Result<Products, TreeError> {
-        let (job, mut parts) = (self.plan.spec.job, BTreeMap::<_, Vec<_>>::new());
+        let (job, mut parts) = (self.plan.spec.job, SmallMap::<_, Vec<_>>::default());
         for (slot, answer) in &mut outputs {
             for (edge, block) in names.take_blocks(answer)? {
-                parts.entry(EntryKey { job, edge, number: 0 }).or_default().push((*slot, block));
+                parts.get_or_default(EntryKey { job, edge, number: 0 }).push((*slot, block));
             }
         }
         let entries = parts.iter().flat_map(|(key, deltas)| shares(*key, deltas)).collect();
