@@ -7,8 +7,8 @@ use cortado_protocol::frame;
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::rights::Role;
 
-/// Applies a request to the list. Returns whether that has changed; if not, the client may have repeated a request whose
-/// answer it did not receive.
+/// Applies a request to the list. Returns whether that has changed; if not, the client may have repeated a request
+/// whose answer it did not receive.
 pub(crate) fn apply(access: &mut Access, request: AccessRequest) -> Result<bool, ClientError> {
     let changed = match request {
         AccessRequest::List => Ok(false),

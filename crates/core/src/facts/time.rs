@@ -8,7 +8,8 @@ use cortado_protocol::time::ClusterTime;
 use super::Facts;
 
 impl Facts {
-    /// The timer of something that is repeated: returns whether the time `next` has come, and then sets it to a pause from now.
+    /// The timer of something that is repeated: returns whether the time `next` has come, and then sets it to a
+    /// pause from now.
     pub(crate) fn take_turn(&self, next: &mut Duration, pause: Duration) -> bool {
         let is_due = self.now >= *next;
         if is_due {

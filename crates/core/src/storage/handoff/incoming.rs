@@ -95,8 +95,8 @@ impl Incoming {
         self.give_way_until = now + GIVE_WAY_FOR;
     }
 
-    /// A holder says what it has of what this node owns. What is missing of this page is fetched in its turn. A newer offer
-    /// takes the place of an older one.
+    /// A holder says what it has of what this node owns. What is missing of this page is fetched in its turn. A newer
+    /// offer takes the place of an older one.
     pub(crate) fn on_offer(
         &mut self,
         facts: &Facts,
