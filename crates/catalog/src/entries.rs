@@ -57,7 +57,7 @@ impl Entries {
         let after = bytes_of(entry);
         self.weigh(before, after);
         self.recent.push_back((version, id));
-        self.recent.drain(..self.recent.len().saturating_sub(RECENT));
+        self.recent.retain_back(RECENT);
     }
 
     pub(crate) fn remove(&mut self, id: JobId) {

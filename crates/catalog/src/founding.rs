@@ -159,13 +159,8 @@ impl Founder {
         let Some(Attempt { reports, released, .. }) = self.count(from, report) else { return };
         let first = verdict::newest(&reports).map_or(from, |(node, _)| node);
         let others = reports.iter().filter(|(node, _)| **node != first).map(|(_, report)| report);
-        let voters = reports
-            .get(&first)
-            .into_iter()
-            .chain(others)
-            .take(voters::MOST)
-            .map(|report| report.voter_id)
-            .collect();
+        let all = reports.get(&first).into_iter().chain(others);
+        let voters = all.take(voters::MOST).map(|report| report.voter_id).collect();
         let (adopted, may_lack) =
             (Box::new(released.state()), self.verdict != Some(Verdict::Complete));
         out.push((first, Message::Founding(Founding::Begin { ballot, voters, adopted, may_lack })));

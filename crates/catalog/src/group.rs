@@ -115,11 +115,8 @@ impl Group {
             true => self.log.state_before_last_term(),
             false => self.log.stored().into_last_state(),
         };
-        let is_alone = self
-            .log
-            .configs()
-            .iter()
-            .all(|config| config.is_majority(|voter| voter == self.log.voter_id()));
+        let is_me = |voter| voter == self.log.voter_id();
+        let is_alone = self.log.configs().iter().all(|config| config.is_majority(is_me));
         let applied = &self.log.applied().state;
         (is_alone || applied.reads_like(&possible)).then_some(possible)
     }
@@ -160,10 +157,8 @@ impl Group {
 
     /// Returns `false` if the same has just been sent. A node that lags asks for it in its answer to every message.
     fn begin_repair(&mut self, now: Duration, node: NodeId, repair: Repair) -> bool {
-        let is_due = self
-            .repairs
-            .get(&node)
-            .is_none_or(|(last, at)| *last != repair || now >= *at + HEARTBEAT);
+        let last = self.repairs.get(&node);
+        let is_due = last.is_none_or(|(last, at)| *last != repair || now >= *at + HEARTBEAT);
         if is_due {
             self.repairs.insert(node, (repair, now));
         }
@@ -206,9 +201,7 @@ impl Group {
             }
             (Message::WouldVote, None) => self.on_support(view, voter_id),
             // A node that gets no answer asks again.
-            (Message::Ask { id, changes }, Some(leader))
-                if changes.is_empty() || self.log.has_room() =>
-            {
+            (Message::Ask { id, changes }, Some(leader)) if self.log.has_room() => {
                 let before = self.log.last();
                 if !leader.has(node, id) {
                     changes.into_iter().for_each(|change| self.log.propose(change));

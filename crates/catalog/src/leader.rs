@@ -1,6 +1,6 @@
 //! What a leader does beside Raft's replication: it confirms reads, waits for W disks, and replaces voters.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
@@ -29,6 +29,7 @@ struct Request {
 }
 
 /// The state of one term's leader.
+#[derive(Default)]
 pub(crate) struct Leader {
     since: Duration,
     /// The voter id with which each member has answered last, and when.
@@ -44,8 +45,7 @@ pub(crate) struct Leader {
 
 impl Leader {
     pub(crate) fn new(now: Duration) -> Self {
-        let (heard, asked, confirmed) = Default::default();
-        Self { since: now, heard, asked, round: 0, confirmed, chosen_at: now, synced: 0 }
+        Self { since: now, chosen_at: now, ..Self::default() }
     }
 
     pub(crate) fn hears(&mut self, now: Duration, node: NodeId, voter_id: VoterId) {
@@ -71,11 +71,9 @@ impl Leader {
             self.asked
                 .insert(node, Request { id, index: log.last().index, round: Some(self.round) });
         }
-        let config = log.config();
-        let voters = config.voters_among(&view.reachable);
-        out.extend(
-            voters.map(|voter| (voter, Message::Confirm { term: log.term(), round: self.round })),
-        );
+        let (config, confirm) =
+            (log.config(), Message::Confirm { term: log.term(), round: self.round });
+        out.extend(config.voters_among(&view.reachable).map(|voter| (voter, confirm.clone())));
     }
 
     /// Takes a request that needs no round: its sender has confirmed this leader, or the commit of its changes will.
@@ -149,7 +147,6 @@ impl Leader {
         let peers = log.raft.peers().filter_map(|peer| log.raft.follower_match_index(peer));
         let mut ends = Vec::from_iter(peers.map(|index| index.get()).chain([durable]));
         ends.sort_unstable_by(|a, b| b.cmp(a));
-
         let enough =
             ends.get(view.needed() - 1).copied().unwrap_or(0).max(log.applied().position.index);
         (enough..durable).find(|index| log.is_change(index + 1)).unwrap_or(durable)
@@ -157,44 +154,32 @@ impl Leader {
 
     /// Proposes another configuration if the members call for it, and the last such change is committed.
     pub(crate) fn reconfigure(&mut self, view: &View, log: &mut Log) {
-        let is_settled =
-            log.raft.log().get_position_and_config(log.raft.commit_index()).is_some_and(
-                |(position, config)| {
-                    position.term.get() == log.term()
-                        && config == log.raft.config()
-                        && !config.is_joint_consensus()
-                },
-            );
+        let committed = log.raft.log().get_position_and_config(log.raft.commit_index());
+        let is_settled = committed.is_some_and(|(position, config)| {
+            position.term.get() == log.term()
+                && config == log.raft.config()
+                && !config.is_joint_consensus()
+        });
         if !is_settled || view.now < self.chosen_at + CHOOSE_EVERY {
             return;
         }
         self.chosen_at = view.now;
         self.heard.retain(|node, _| view.members.contains(node));
         let config = log.config();
-        let named = config
-            .learners
-            .iter()
-            .chain(&config.voters)
-            .filter(|voter_id| self.heard.values().all(|(heard, _)| heard != *voter_id));
-        let mut present = BTreeMap::from_iter(
-            named.filter_map(|voter_id| Some((voter_id.among(&view.members)?, *voter_id))),
-        );
+        let is_unheard = |id: &&VoterId| self.heard.values().all(|(heard, _)| heard != *id);
+        let unheard = config.learners.iter().chain(&config.voters).filter(is_unheard);
+        let mut present =
+            BTreeMap::from_iter(unheard.filter_map(|id| Some((id.among(&view.members)?, *id))));
         present.extend(self.heard.iter().map(|(node, (voter_id, _))| (*node, *voter_id)));
         let claims = present.iter().filter_map(|(node, voter_id)| {
-            Some((
-                self.claim(view, log, &config, (*node, *voter_id))?,
-                *voter_id,
-                view.zones.get(node),
-            ))
+            let claim = self.claim(view, log, &config, (*node, *voter_id))?;
+            Some((claim, *voter_id, view.zones.get(node)))
         });
         let next = voters::choose(claims.collect(), view.min_copies)
             .filter(|next| *next != config.voters)
             .unwrap_or_default();
-        let learners = BTreeSet::from_iter(
-            present
-                .into_values()
-                .filter(|voter_id| !config.votes(*voter_id) && !next.contains(voter_id)),
-        );
+        let learns = |voter_id: &VoterId| !config.votes(*voter_id) && !next.contains(voter_id);
+        let learners = present.into_values().filter(learns).collect();
         let wanted = Configuration { voters: config.voters.clone(), next, learners };
         if wanted != config {
             log.raft.propose_config((&wanted).into());

@@ -100,13 +100,8 @@ impl Log {
 
     pub(crate) fn stored(&self) -> StoredLog {
         let (term, vote, _) = self.hard_state();
-        StoredLog {
-            term,
-            vote,
-            snapshot: self.applied.clone(),
-            entries: self.after(self.applied.position),
-            terms: self.terms.clone(),
-        }
+        let (snapshot, entries) = (self.applied.clone(), self.after(self.applied.position));
+        StoredLog { term, vote, snapshot, entries, terms: self.terms.clone() }
     }
 
     /// What has to be on disk before a message leaves.
@@ -157,11 +152,8 @@ impl Log {
 
     /// The entries behind a position; none if the log lacks it.
     pub(crate) fn after(&self, position: Position) -> Vec<Entry> {
-        self.raft
-            .log()
-            .entries()
-            .since(position.into())
-            .map_or_else(Vec::new, |rest| self.entries(&rest).collect())
+        let rest = self.raft.log().entries().since(position.into());
+        rest.map_or_default(|rest| self.entries(&rest).collect())
     }
 
     /// The configuration at the last applied entry, and all later ones.

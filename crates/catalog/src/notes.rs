@@ -37,7 +37,7 @@ impl Notes {
     pub(crate) fn forget(&mut self, up_to: u64, version: u64) {
         let count = self.waiting.partition_point(|(own, _)| *own <= up_to);
         self.moved.extend(self.waiting.drain(..count).map(|(_, note)| note.id));
-        self.moved.drain(..self.moved.len().saturating_sub(REMEMBERED));
+        self.moved.retain_back(REMEMBERED);
         self.moved_at = version;
     }
 

@@ -238,12 +238,10 @@ impl Replica {
     }
 
     fn version(&self) -> Version {
-        let (epoch, (term, vote, last)) = self
-            .group
-            .as_ref()
-            .map(|group| (group.epoch, group.log.hard_state()))
-            .unwrap_or_default();
-        let applied = self.group.as_ref().map_or(0, Group::index_to_store);
+        let group = self.group.as_ref();
+        let (term, vote, last) = group.map_or_default(|group| group.log.hard_state());
+        let epoch = group.map_or_default(|group| group.epoch);
+        let applied = group.map_or(0, Group::index_to_store);
         Version { identity: self.identity, epoch, term, vote, last, applied }
     }
 }

@@ -29,7 +29,7 @@ impl Terms {
     pub(crate) fn note(&mut self, applied: Position) {
         if self.0.back().is_none_or(|last| last.term != applied.term) {
             self.0.push_back(applied);
-            self.0.drain(..self.0.len().saturating_sub(KEPT));
+            self.0.retain_back(KEPT);
         }
     }
 

@@ -47,6 +47,7 @@ fn without_log(reports: &Reports) -> Verdict {
 
 pub(crate) fn judge(reports: &Reports) -> Verdict {
     let all = || reports.values();
+    let logs = || all().flat_map(|report| &report.log);
     let Some((_, newest)) = newest(reports) else { return without_log(reports) };
     let is_here = |voter_id: VoterId| all().any(|report| report.voter_id == voter_id);
     let can_win = |candidate: &Report| {
@@ -61,12 +62,9 @@ pub(crate) fn judge(reports: &Reports) -> Verdict {
             .last()
             .map(|config| config.votes(candidate.voter_id) && config.is_majority(votes))
     };
-    if all().flat_map(|report| &report.log).any(|log| log.epoch.catalog != newest.epoch.catalog) {
+    if logs().any(|log| log.epoch.catalog != newest.epoch.catalog) {
         Verdict::Mixed
-    } else if all()
-        .flat_map(|report| &report.log)
-        .any(|log| log.has_diverged && log.epoch == newest.epoch)
-    {
+    } else if logs().any(|log| log.has_diverged && log.epoch == newest.epoch) {
         Verdict::Incomplete
     } else if all().all(|report| report.promised <= newest.epoch.ballot)
         && all().any(|report| can_win(report) == Some(true))

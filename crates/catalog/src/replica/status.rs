@@ -33,15 +33,11 @@ impl Replica {
     /// it, as of two voters.
     #[must_use]
     pub fn state_without_leader(&self, view: &View) -> Option<State> {
-        let group = self
-            .running()
-            .filter(|_| !self.is_mixed(view) && self.storage.durable == self.version())?;
-        let is_needed = group
-            .held()
-            .configs
-            .iter()
-            .all(|config| config.need(|voter_id| voter_id == self.voter_id()));
-        is_needed.then(|| group.certain_state())?
+        let group = self.running()?;
+        let is_stored = self.storage.durable == self.version();
+        let is_me = |voter_id| voter_id == self.voter_id();
+        let is_needed = group.log.configs().iter().all(|config| config.need(is_me));
+        (!self.is_mixed(view) && is_stored && is_needed).then(|| group.certain_state())?
     }
 
     /// Whether it waits for a founding, an election or a write, so that its timers matter.
@@ -81,7 +77,7 @@ impl Replica {
     /// For each set of voters that may still decide: how many of the `working` nodes it can spare, or `None` without a majority.
     #[must_use]
     pub fn spare_voters(&self, working: &[NodeId]) -> Vec<Option<usize>> {
-        let all = self.group.iter().flat_map(|group| group.held().configs);
+        let all = self.group.iter().flat_map(|group| group.log.configs());
         let sets =
             all.flat_map(|config| [config.voters, config.next]).filter(|set| !set.is_empty());
         sets.map(|set| {

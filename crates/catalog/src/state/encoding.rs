@@ -22,27 +22,17 @@ struct Decoded(#[serde(deserialize_with = "State::deserialize")] State);
 
 impl Serialize for State {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.outboxes.is_empty()
-            && self.writes == Writes::default()
-            && self.purged == 0
-            && self.reservations.is_empty()
-            && self.notes == Notes::default()
-        {
-            true => (self.version, Common(self)).serialize(serializer),
-            false => (
-                MARK,
-                (
-                    &self.outboxes,
-                    &self.writes,
-                    self.purged,
-                    &self.reservations,
-                    &self.notes,
-                    self.version,
-                ),
-                Common(self),
-            )
-                .serialize(serializer),
+        let Self { version, outboxes, writes, purged, reservations, notes, .. } = self;
+        let fits_old_layout = outboxes.is_empty()
+            && *writes == Writes::default()
+            && *purged == 0
+            && reservations.is_empty()
+            && *notes == Notes::default();
+        if fits_old_layout {
+            return (version, Common(self)).serialize(serializer);
         }
+        let newer = (outboxes, writes, purged, reservations, notes, version);
+        (MARK, newer, Common(self)).serialize(serializer)
     }
 }
 

@@ -128,11 +128,9 @@ impl State {
     }
 
     pub(super) fn is_removed(&self, id: JobId) -> Result<bool, Conflict> {
-        if self
-            .objects
-            .values()
-            .any(|entry| entry.kind == ObjectKind::Snapshot && entry.has_part(id))
-        {
+        let mut snapshots =
+            self.objects.values().filter(|entry| entry.kind == ObjectKind::Snapshot);
+        if snapshots.any(|entry| entry.has_part(id)) {
             return Err(Conflict::InSnapshot(id));
         }
         let Some(Load { table, phase, .. }) = self.loads.get(&id) else { return Ok(true) };

@@ -83,16 +83,15 @@ impl State {
             (None, None) => other.state == NameState::Live,
             _ => is_of_sql && self.holds(other),
         };
+        let mut objects = self.objects.values().map(|object| &object.named);
         self.names().any(|other| other.is_namesake(name) && competes(other))
-            || is_of_sql
-                && self
-                    .objects
-                    .values()
-                    .any(|object| name.is_called(&object.named.owner, &object.named.name))
+            || is_of_sql && objects.any(|object| name.is_called(&object.owner, &object.name))
     }
 
     pub(super) fn has_reserved(&self, name: &Name, is_of_sql: bool) -> Result<bool, Conflict> {
         let full = || name.full.clone();
+        let keeps_waiting =
+            |entry: &NameEntry| entry.periods_left > 0 && entry.name.is_namesake(name);
         match self.name(name.id) {
             Some(known) if known.is_namesake(name) => Ok(true),
             Some(_) if name.id.view.is_none() => Err(Conflict::Exists(full())),
@@ -102,13 +101,7 @@ impl State {
             None if name.id.view.is_some() && name.id.view < self.last_view(name.id.stream) => {
                 Err(Conflict::Overtaken)
             }
-            None if self
-                .names
-                .values()
-                .any(|entry| entry.periods_left > 0 && entry.name.is_namesake(name)) =>
-            {
-                Err(Conflict::Reserved(full()))
-            }
+            None if self.names.values().any(keeps_waiting) => Err(Conflict::Reserved(full())),
             None if self.names().count() >= NAMES => Err(Conflict::Crowded(NAMES)),
             None => Ok(false),
         }

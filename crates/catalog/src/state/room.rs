@@ -20,11 +20,7 @@ impl State {
         let ([mut bytes, mut of_snapshots], mut objects) =
             (self.objects.bytes(), self.objects.len());
         let fits = edits.iter().all(|edit| {
-            let old = self
-                .objects
-                .get(&edit.object)
-                .map(|entry| entry.content.clone())
-                .unwrap_or_default();
+            let old = self.objects.get(&edit.object).map_or_default(|entry| entry.content.clone());
             let before = old.bytes();
             let after = edit.applied_to(old).bytes();
             (bytes, objects) =

@@ -98,10 +98,9 @@ impl State {
             self.outboxes.entry(*id).and_modify(|outbox| outbox.reserved = Some(reservation));
         }
         self.note_writes(transaction);
-        transaction
-            .moves_notes
-            .into_iter()
-            .for_each(|up_to| self.notes.forget(up_to, self.version));
+        if let Some(up_to) = transaction.moves_notes {
+            self.notes.forget(up_to, self.version);
+        }
         transaction.notes.iter().for_each(|note| self.notes.add(self.version, note));
         commit.drops.iter().for_each(|id| self.drop_object(*id));
         commit.edits.iter().for_each(|edit| self.edit(edit));
@@ -124,13 +123,8 @@ impl State {
 
     fn note_writes(&mut self, transaction: &Transaction) {
         let written = |id| transaction.keys.get(&id).map(|access| &access.written);
-        for id in transaction
-            .commit
-            .edits
-            .iter()
-            .filter(|edit| edit.written != Stripes::NONE)
-            .map(|edit| edit.object)
-        {
+        let edits = transaction.commit.edits.iter().filter(|edit| edit.written != Stripes::NONE);
+        for id in edits.map(|edit| edit.object) {
             let Some((entry, keys)) = self.objects.get(&id).zip(written(id)) else { continue };
             // Loads and the commits of release 0.2.0 name no keys.
             if entry.changed() > self.writes.last(id) {
@@ -203,14 +197,10 @@ impl State {
             reserves.iter().chain(transaction.keys.keys().filter(|_| transaction.only_reserves));
         let objects = edits.iter().map(|edit| &edit.object).chain(drops).chain(reserves.clone());
         let streams = transaction.streams.keys().chain(reserves);
+        let streams = streams.filter_map(|id| self.name(NameId::of(*id)));
         objects
             .filter_map(|id| Some(&self.objects.get(id)?.named.owner))
-            .chain(
-                streams
-                    .filter_map(|id| self.name(NameId::of(*id)))
-                    .filter(|name| name.state.has_data())
-                    .map(|name| &name.owner),
-            )
+            .chain(streams.filter(|name| name.state.has_data()).map(|name| &name.owner))
             .chain(edits.iter().flat_map(|edit| &edit.heading).map(|heading| &heading.owner))
             .chain(closes.and_then(|writer| self.writers.get(&writer)))
     }
