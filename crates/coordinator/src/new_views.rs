@@ -51,7 +51,7 @@ impl NewViews {
         begun.map(|(view, _)| view).filter(is_usable).unwrap_or_else(|| {
             // By the clock it also replaces a view of its name that was never acknowledged, and turns up later.
             let last = self.last_id(facts, job);
-            *self.last.insert(next_view_id(last, facts.wall_ms, true))
+            *self.last.insert(next_view_id(last, facts.wall_ms))
         })
     }
 
@@ -59,7 +59,7 @@ impl NewViews {
     pub(super) fn successor_id(&mut self, facts: &Facts, job: JobId) -> ViewId {
         // The revisions between both views are for the keys that end.
         let last = self.last_id(facts, job).map(|ViewId(last)| ViewId(last.saturating_add(1)));
-        *self.last.insert(next_view_id(last, facts.wall_ms, true))
+        *self.last.insert(next_view_id(last, facts.wall_ms))
     }
 
     fn last_id(&self, facts: &Facts, job: JobId) -> Option<ViewId> {

@@ -122,8 +122,8 @@ impl Baseline {
             }
             number += 1;
         }
-        let json =
-            label.json(view, &rows, (&self.cut, &self.marks), self.progress.frontiers(view))?;
+        let frontiers = self.progress.frontiers(view);
+        let json = label.json(view, &rows, (&self.cut, &self.marks), frontiers, None)?;
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut taken = 0;
         for (&row, json) in numbers.iter().zip(json) {

@@ -21,7 +21,7 @@ use crate::shard::{Reached, Remaining, Sharding};
 pub(crate) const RETIRED: i64 = i64::MIN;
 
 /// A merge in progress.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compaction {
     /// The runs, as they were when it began.
     pub inputs: Vec<Run>,
@@ -104,19 +104,8 @@ pub(crate) struct Legacy {
 impl Compaction {
     /// A merge of some runs into an empty one.
     pub(crate) fn new(inputs: Vec<Run>, output: Run, is_logged: bool, aging: Aging) -> Self {
-        let (remaining, heritage, legacy) =
-            (Remaining::all_of(run::shards_of(&inputs)), None, None);
-        Self {
-            inputs,
-            output,
-            is_logged,
-            aging,
-            heritage,
-            legacy,
-            resharding: None,
-            entries: 1,
-            remaining,
-        }
+        let remaining = Remaining::all_of(run::shards_of(&inputs));
+        Self { inputs, output, is_logged, aging, entries: 1, remaining, ..Self::default() }
     }
 
     /// Tells it from the other merges of its view.

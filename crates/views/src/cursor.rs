@@ -45,13 +45,8 @@ impl<'c> Cursor<'c> {
     }
 
     fn unless_void<'r>(&self, record: Record<'r>) -> Record<'r> {
-        let has_key = |keys: &KeySet| {
-            self.reading
-                .view
-                .first_key()
-                .hash_of(record.key)
-                .is_some_and(|hash| keys.contains(&hash))
-        };
+        let hash = || self.reading.view.first_key().hash_of(record.key);
+        let has_key = |keys: &KeySet| hash().is_some_and(|hash| keys.contains(&hash));
         let void = self.run.voids.iter().rfind(|void| {
             void.panes.contains(&record.pane) && void.keys.as_ref().is_none_or(has_key)
         });

@@ -20,7 +20,7 @@ use crate::error::TreeError;
 use crate::folded::Partial;
 use crate::shard::{KeySet, KeysByView};
 use crate::{FoldRequest, Folded, FoldedView, Scope};
-use changes::{Changes, Effect};
+use changes::{Changes, Effect, Terms};
 use partials::Partials;
 
 /// Folds batches for views: the [`Folded`] of each slot (postcard). `views` are those of the request, and `columns`
@@ -99,14 +99,8 @@ fn with_input<T>(
         }
     };
     let has_one_horizon = columns.horizon_ms(i64::MAX).is_none();
-    work(&Input {
-        batches,
-        near,
-        role: &role,
-        horizon_ms: plan.horizon_ms(),
-        has_one_horizon,
-        epochs,
-    })
+    let horizon_ms = plan.horizon_ms();
+    work(&Input { batches, near, role: &role, horizon_ms, has_one_horizon, epochs })
 }
 
 /// Like [`fold_views`] for a scope with partial states, before the answers are encoded.
@@ -132,24 +126,11 @@ pub fn fold_slots(
     let decoder = Decoder::new(columns, &read)?;
     let folders = views.iter().map(|view| folder_of(view, columns)).collect();
     let mut read = read.iter().filter_map(|input| columns.get(&input.name));
-    let (reads_spelling, scratch) = (read.any(|column| column.spells_key(plan)), worker.scratch);
+    let reads_spelling = read.any(|column| column.spells_key(plan));
+    let (contents, scratch) = (Vec::new(), worker.scratch);
     with_input(plan, columns, request, |input| {
-        let has_one_horizon = input.has_one_horizon;
-        worker.fold(
-            input,
-            Views {
-                plan,
-                scope,
-                reads_spelling,
-                has_one_horizon,
-                views,
-                keys,
-                folders,
-                decoder,
-                contents: Vec::new(),
-                scratch,
-            },
-        )
+        let terms = Terms { plan, scope, reads_spelling, has_one_horizon: input.has_one_horizon };
+        worker.fold(input, Views { terms, views, keys, folders, decoder, contents, scratch })
     })
 }
 
@@ -169,10 +150,7 @@ fn folder_of<'v>(view: &'v View, columns: &Columns) -> Result<Folder<'v>, Unfold
 }
 
 struct Views<'v> {
-    plan: &'v StreamPlan,
-    scope: &'v Scope,
-    reads_spelling: bool,
-    has_one_horizon: bool,
+    terms: Terms<'v>,
     views: &'v [&'v View],
     /// The wanted keys of each view, unless all are.
     keys: Vec<Option<&'v KeySet>>,
@@ -216,9 +194,7 @@ impl Sink for Views<'_> {
 
     fn settle(&mut self, state: &mut SlotState, dedup: &Dedup<'_>) -> Result<(), FinalError> {
         let mut effects = vec![Effect::Nothing; state.events()];
-        let Self { plan, scope, reads_spelling, has_one_horizon, .. } = *self;
-        let mut changes =
-            Changes { plan, scope, reads_spelling, has_one_horizon, folded: &mut state.folded };
+        let mut changes = Changes { terms: self.terms, folded: &mut state.folded };
         for history in dedup.histories() {
             for (at, seen) in history.corrections.iter().enumerate() {
                 if let Some(number) = seen.subject() {
@@ -259,7 +235,7 @@ impl Sink for Views<'_> {
 impl Views<'_> {
     /// Whether the answer for a view counts the failures of the events with an effect.
     fn counts_failures(&self, view: usize, effect: Effect) -> bool {
-        matches!(self.scope, Scope::Displaced(_))
+        matches!(self.terms.scope, Scope::Displaced(_))
             || effect == Effect::Adds && self.keys.get(view).is_none_or(Option::is_none)
     }
 
@@ -280,7 +256,7 @@ impl Views<'_> {
             if effects.next() != Some(&effect) || line.is_empty() {
                 return Ok(());
             }
-            let pane = self.plan.window_start(fact.at_ms);
+            let pane = self.terms.plan.window_start(fact.at_ms);
             for (at, of_view) in state.folded.views.iter_mut().enumerate() {
                 if let Err(error) = &self.folders[at]
                     && self.counts_failures(at, effect)
@@ -301,7 +277,7 @@ impl Views<'_> {
         if self.decoder.is_empty() {
             return Ok(());
         }
-        let is_new = matches!(self.scope, Scope::New { .. });
+        let is_new = matches!(self.terms.scope, Scope::New { .. });
         let ((chunk, misfits), adds) = (self.decoder.take_with_misfits(), effect == Effect::Adds);
         for at in 0..self.folders.len() {
             let counts_failures = self.counts_failures(at, effect);

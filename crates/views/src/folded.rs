@@ -170,7 +170,7 @@ pub struct FoldedView {
     /// The first keys of the new events that fail, also of those that do not count. They travel in the tail, too.
     #[serde(skip)]
     pub failing_keys: BTreeSet<Option<u32>>,
-    /// They travel in the tail, too.
+    /// The events that lack a partner in a join. They travel in the tail, too.
     #[serde(skip)]
     pub unmatched: Unmatched,
     /// Why it fails for one of them.

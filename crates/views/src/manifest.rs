@@ -16,16 +16,16 @@ use cortado_protocol::{Coverage, frame};
 use cortado_stream::{Compressed, Cut, StreamPlan, batch_set, start_of};
 use serde::{Deserialize, Serialize};
 
-use crate::absorb::Absorbed;
+use crate::absorb::{Absorbed, Added};
 use crate::compaction::{Aging, Compaction, Heritage, Legacy};
 use crate::digests::Digests;
-use crate::failure::Failure;
+use crate::failure::without_values;
 use crate::folded::{Counts, StatementCounts};
 use crate::manifest_format::{FieldsV24, FieldsV25, FieldsV26, Format};
 use crate::run::{Address, Run};
 use crate::run_format;
 use crate::shard::KeysByView;
-use crate::sweep::{Progress, Swept};
+use crate::sweep::{Progress, Sweep, Swept};
 use crate::tree::{History, Stage, Tree};
 
 mod repair;
@@ -100,7 +100,7 @@ pub enum Resharding {
 }
 
 /// Events that some views lack, although the manifest's cut has their batches.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refold {
     /// The views.
     pub views: Vec<ViewId>,
@@ -152,7 +152,7 @@ impl Manifest {
         let bytes = packed.bytes()?;
         let (mut manifest, rest): (Self, _) = postcard::take_from_bytes(&bytes)
             .map_err(|_| frame::FrameError::Malformed("not a manifest"))?;
-        let FieldsV26 { v25, mut lacking, conflicts } = Format::decode(rest)?.into_newest();
+        let FieldsV26 { v25, mut lacking, conflicts } = FieldsV26::decode(rest)?;
         let FieldsV25 { v24, mut lineages, shards, mut sharded, repaired } = v25;
         let FieldsV24 { statements, forgettings, mut histories } = v24;
         for (view, tree) in &mut manifest.trees {
@@ -230,6 +230,25 @@ impl Manifest {
         self.trees.values().flat_map(Tree::live_runs).chain(of_branch)
     }
 
+    /// The merges of all views.
+    pub fn merges(&self) -> impl Iterator<Item = (ViewId, &Compaction)> {
+        self.trees
+            .iter()
+            .flat_map(|(view, tree)| tree.compactions.iter().map(|merge| (*view, merge)))
+    }
+
+    /// A view's merge with this id, unless it has ended or is given up.
+    #[must_use]
+    pub fn merge(&self, view: ViewId, id: u64) -> Option<&Compaction> {
+        self.trees.get(&view)?.compactions.iter().find(|merge| merge.id() == id)
+    }
+
+    /// The same for a sweep.
+    #[must_use]
+    pub fn sweep(&self, view: ViewId, id: u64) -> Option<&Sweep> {
+        self.trees.get(&view)?.sweep.as_ref().filter(|sweep| sweep.id() == id)
+    }
+
     /// Bytes of the runs that are only in memory. The manifest can be written when there are none.
     #[must_use]
     pub fn resident_bytes(&self) -> u64 {
@@ -242,15 +261,8 @@ impl Manifest {
         self.drop_branch();
         self.trees.insert(view, Tree { from_ms: self.retired_ms(), ..Tree::default() });
         let panes = self.panes.keys().copied().collect();
-        let (cut, batches) = (self.cut.clone(), batches_of(&panes));
-        self.refolds.push_back(Refold {
-            views: vec![view],
-            cut,
-            panes,
-            batches,
-            is_repair: false,
-            keys: None,
-        });
+        let (views, cut, batches) = (vec![view], self.cut.clone(), batches_of(&panes));
+        self.refolds.push_back(Refold { views, cut, panes, batches, ..Refold::default() });
         self.end_refolds();
     }
 
@@ -270,17 +282,14 @@ impl Manifest {
     }
 
     /// Takes in a fold of the new batches up to this cut.
-    pub fn folded(&mut self, cut: Cut, mut absorbed: Absorbed) {
+    pub fn folded(&mut self, cut: Cut, absorbed: Absorbed) {
         self.cut = cut;
         for (pane, change) in &absorbed.counts {
             *self.panes.entry(*pane).or_default() += *change;
         }
-        self.displace(
-            std::mem::take(&mut absorbed.displaced),
-            std::mem::take(&mut absorbed.displaced_keys),
-        );
+        self.displace(absorbed.displaced, absorbed.displaced_keys);
         self.statements.add(&absorbed.statements);
-        self.add_runs(absorbed);
+        self.add_runs(absorbed.views);
     }
 
     /// Takes in a fold of these batches of the first [`Refold`].
@@ -291,7 +300,7 @@ impl Manifest {
         if let Some(refold) = self.refolds.front_mut() {
             refold.batches = batch_set::minus(&refold.batches, batches);
         }
-        self.add_runs(absorbed);
+        self.add_runs(absorbed.views);
         self.end_refolds();
         if !self.has_displaced() {
             self.drop_branch();
@@ -299,9 +308,9 @@ impl Manifest {
         }
     }
 
-    fn add_runs(&mut self, mut absorbed: Absorbed) {
+    fn add_runs(&mut self, mut added: BTreeMap<ViewId, Added>) {
         for (view, tree) in &mut self.trees {
-            tree.add(absorbed.views.remove(view).unwrap_or_default(), self.progress.stamp + 1);
+            tree.add(added.remove(view).unwrap_or_default(), self.progress.stamp + 1);
         }
     }
 
@@ -356,16 +365,14 @@ impl Manifest {
             tree.begin_compaction(inputs, true, (self.progress.stamp, until_ms), aging);
         }
         // It may quote a deleted value.
-        tree.error =
-            tree.error.take().map(|error| Failure::decode(&error).without_values().to_owned());
+        tree.error = tree.error.take().map(|error| without_values(&error).to_owned());
         true
     }
 
     /// Whether such a compaction runs.
     #[must_use]
     pub fn has_major_compaction(&self) -> bool {
-        let mut compactions = self.trees.values().flat_map(|tree| &tree.compactions);
-        compactions.any(|compaction| compaction.aging.is_major)
+        self.merges().any(|(_, merge)| merge.aging.is_major)
     }
 
     /// What compactions may forget now, in any view.
@@ -438,9 +445,8 @@ impl Manifest {
         self.forgettings += u64::from(!succession.forgotten.is_empty());
         let stage = if succession.has_same_keys { Stage::Inheriting } else { Stage::Complete };
         if let Some(tree) = self.trees.get_mut(&view) {
-            let digests = Digests { are_kept: true, ..Digests::default() };
             tree.history = History {
-                digests,
+                digests: Digests { are_kept: true, ..Digests::default() },
                 rows_of: Some(rows_of),
                 succession: Some((succession.of, stage)),
                 unknown: Vec::new(),
@@ -477,10 +483,8 @@ impl Manifest {
         (new.from_ms, new.expired_ms, new.error) =
             (old.from_ms, old.expired_ms, new.error.take().or(old.error.clone()));
         let inputs = old.states().chain(new.states()).cloned().collect();
-        let (output, aging) = (
-            Run { id, until_ms, ..Run::default() },
-            Aging { expired_ms: old.purged_ms(), ..aging },
-        );
+        let output = Run { id, until_ms, ..Run::default() };
+        let aging = Aging { expired_ms: old.purged_ms(), ..aging };
         new.compactions.push(Compaction {
             heritage: Some(heritage),
             legacy: has_retired_events.then(|| Legacy {
@@ -525,10 +529,8 @@ impl Manifest {
 
     /// It is about to be written.
     pub fn mark(&mut self) {
-        if self.history.len() == HISTORY {
-            self.history.pop_front();
-        }
         self.history.push_back((self.cut.clone(), self.progress));
+        self.history.retain_back(HISTORY);
     }
 
     /// Another coordinator has published rows as of this cut. They may have higher revisions than this manifest's

@@ -76,27 +76,19 @@ impl Format {
             Self::V23
         }
     }
+}
 
-    /// Reads the bytes behind the fields of protocol 23.
+impl FieldsV26 {
+    /// Reads the bytes behind the fields of protocol 23. The fields that their format lacks are empty.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
         if bytes.is_empty() {
-            return Ok(Self::V23);
+            return Ok(Self::default());
         }
         frame::from_postcard(bytes)
-            .map(Self::V24)
-            .or_else(|_| frame::from_postcard(bytes).map(Self::V25))
-            .or_else(|_| frame::from_postcard(bytes).map(Self::V26))
-    }
-
-    /// Its fields. Those that it lacks are empty.
-    pub(crate) fn into_newest(self) -> FieldsV26 {
-        let v25 = match self {
-            Self::V23 => FieldsV25::default(),
-            Self::V24(v24) => FieldsV25 { v24, ..FieldsV25::default() },
-            Self::V25(fields) => fields,
-            Self::V26(fields) => return fields,
-        };
-        FieldsV26 { v25, ..FieldsV26::default() }
+            .map(|v24| FieldsV25 { v24, ..FieldsV25::default() })
+            .or_else(|_| frame::from_postcard(bytes))
+            .map(|v25| Self { v25, ..Self::default() })
+            .or_else(|_| frame::from_postcard(bytes))
     }
 }
 
@@ -122,12 +114,12 @@ mod tests {
         };
         let (v23, v24) = (encode(0, &[], &[]), encode(7, &[], &[]));
         let (v25, v26) = (encode(7, &[ViewId(4)], &[]), encode(7, &[ViewId(4)], &[ViewId(4)]));
-        assert!(v26.starts_with(&v25) && matches!(Format::decode(&v26), Ok(Format::V26(_))));
-        assert!(v23.is_empty() && v25.starts_with(&v24));
+        assert!(v23.is_empty() && v25.starts_with(&v24) && v26.starts_with(&v25));
         assert_eq!(v24[..], [0, 0, 7, 0]);
-        assert!(matches!(Format::decode(&v23), Ok(Format::V23)));
-        assert!(matches!(Format::decode(&v24), Ok(Format::V24(_))));
-        assert!(matches!(Format::decode(&v25), Ok(Format::V25(_))));
-        assert!(Format::decode(&v25[..v25.len() - 1]).is_err());
+        for bytes in [&v23, &v24, &v25, &v26] {
+            let fields = FieldsV26::decode(bytes).expect("it is a format");
+            assert_eq!(frame::to_postcard(&Format::oldest_for(fields)), bytes);
+        }
+        assert!(FieldsV26::decode(&v25[..v25.len() - 1]).is_err());
     }
 }

@@ -18,7 +18,7 @@ use crate::scan::RECORD_BYTES;
 use crate::shard::{KeySet, Sharding};
 
 /// A snapshot with the views that can be read in it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pinned {
     /// What a client is told.
     pub snapshot: Snapshot,
@@ -103,12 +103,8 @@ impl Bookmark {
     /// The start of the first of some shards that is among the `preferred` ones, or else of the first one.
     fn start_of(shards: SlotSet, preferred: SlotSet) -> Option<Self> {
         let shard = shards.and(preferred).iter().chain(shards.iter()).next()?;
-        Some(Self {
-            shard,
-            from: Vec::new(),
-            later: shards.minus(SlotSet::one(shard)),
-            is_first: false,
-        })
+        let later = shards.minus(SlotSet::one(shard));
+        Some(Self { shard, from: Vec::new(), later, is_first: false })
     }
 }
 
@@ -295,10 +291,8 @@ impl Readable {
         loop {
             match view.page_with(&rows, having, wanted) {
                 Ok(page) if page.len() <= BATCH_BYTES => {
-                    return Ok(Page {
-                        rows: page,
-                        next: next.map(|at| frame::to_postcard(&at).into()),
-                    });
+                    let next = next.map(|at| frame::to_postcard(&at).into());
+                    return Ok(Page { rows: page, next });
                 }
                 Err(error) if rows.len() <= 1 => return Err(error.into()),
                 _ if rows.len() <= 1 => {

@@ -28,9 +28,8 @@ const BASED: u64 = 1 << 43;
 
 /// The id of a view that is made at this time, in a stream whose greatest id is `last`.
 #[must_use]
-pub fn next_view_id(last: Option<ViewId>, wall_ms: u64, has_base: bool) -> ViewId {
-    let by_clock = if has_base { wall_ms | BASED } else { wall_ms };
-    ViewId(last.map_or(0, |last| last.0.saturating_add(1)).max(by_clock))
+pub fn next_view_id(last: Option<ViewId>, wall_ms: u64) -> ViewId {
+    ViewId(last.map_or(0, |last| last.0.saturating_add(1)).max(wall_ms | BASED))
 }
 
 /// The revision of a view's rows before any batch.
@@ -75,66 +74,40 @@ impl Label<'_> {
 
     /// The JSON objects of rows as of a cut. `frontiers` are the first window that is not closed, and the first that
     /// is not final. If the rows are long, it returns only the first ones.
+    ///
+    /// With a `successor`, no row is marked, and all have one revision: above all rows of this view, and below those of
+    /// the successor.
     pub(crate) fn json(
         self,
         view: &View,
         rows: &Rows<'_>,
         (cut, marks): (&Cut, &Marks),
         frontiers: [i128; 2],
+        successor: Option<ViewId>,
     ) -> Result<Vec<String>, TreeError> {
-        self.json_with(self.revision(cut.batches()).., view, rows, (cut, marks), frontiers)
-    }
-
-    /// The same, with a revision above all rows of this view and below those of a successor.
-    pub(crate) fn json_before(
-        self,
-        successor: ViewId,
-        view: &View,
-        rows: &Rows<'_>,
-        cut: &Cut,
-        frontiers: [i128; 2],
-    ) -> Result<Vec<String>, TreeError> {
-        let first = Label { ids: (self.ids.0, successor), ..self }.revision(cut.batches());
-        self.json_with(
-            std::iter::repeat(first.saturating_sub(1)),
-            view,
-            rows,
-            (cut, &Marks::default()),
-            frontiers,
-        )
-    }
-
-    /// `revisions` has one for each of the [`STATES`].
-    fn json_with(
-        self,
-        revisions: impl Iterator<Item = u64>,
-        view: &View,
-        rows: &Rows<'_>,
-        (cut, marks): (&Cut, &Marks),
-        frontiers: [i128; 2],
-    ) -> Result<Vec<String>, TreeError> {
-        let (groups, cut) = (rows.all(), cut.hash_text());
-        let end = |(state, revision)| {
+        let (groups, batches, cut) = (rows.all(), cut.batches(), cut.hash_text());
+        let last = successor.map(|successor| {
+            Label { ids: (self.ids.0, successor), ..self }.revision(batches).saturating_sub(1)
+        });
+        let marks = if successor.is_some() { &Marks::default() } else { marks };
+        let end = |(state, revision): (&str, u64)| {
+            let revision = last.unwrap_or(revision);
             [&*cut, ""]
                 .map(|cut| format!(r#","revision":{revision},"cut":"{cut}","state":"{state}"}}"#))
         };
-        let ends: Vec<_> = STATES.into_iter().zip(revisions).map(end).collect();
+        let ends: Vec<_> = STATES.into_iter().zip(self.revision(batches)..).map(end).collect();
         let (mut json, mut key) = (Vec::with_capacity(groups.len()), String::new());
-        view.first_json_rows(
-            &groups,
-            JSON_BYTES,
-            &marks.test(view),
-            &mut |at, values, members| {
-                key = row_key_in(std::mem::take(&mut key), self.name, values);
-                let is_marked = members.ends_with(&LACKS_EVENT[1..]);
-                let end = &ends[state_of(frontiers, View::window_of(groups[at].0))]
-                    [usize::from(is_marked)];
-                json.push(match needs_escapes(&key) {
-                    true => ["{", members, r#","key":"#, &json!(key).to_string(), end].concat(),
-                    false => ["{", members, r#","key":""#, &key, "\"", end].concat(),
-                });
-            },
-        )?;
+        let mut add = |at: usize, values: &[String], members: &str| {
+            key = row_key_in(std::mem::take(&mut key), self.name, values);
+            let is_marked = members.ends_with(&LACKS_EVENT[1..]);
+            let state = state_of(frontiers, View::window_of(groups[at].0));
+            let end = &ends[state][usize::from(is_marked)];
+            json.push(match needs_escapes(&key) {
+                true => ["{", members, r#","key":"#, &json!(key).to_string(), end].concat(),
+                false => ["{", members, r#","key":""#, &key, "\"", end].concat(),
+            });
+        };
+        view.first_json_rows(&groups, JSON_BYTES, &marks.test(view), &mut add)?;
         Ok(json)
     }
 }
@@ -167,10 +140,10 @@ mod tests {
     #[test]
     fn a_later_view_begins_higher_although_the_clock_goes_back() {
         for stream in [JobId(1), JobId::v7(NOW - 5, 0), JobId(u128::MAX)] {
-            let mut last = next_view_id(None, NOW, false);
+            let mut last = ViewId(NOW);
             assert_eq!(revision_base(stream, last), 0);
             for wall_ms in [NOW, NOW, NOW - 60_000, 4 * NOW] {
-                let next = next_view_id(Some(last), wall_ms, true);
+                let next = next_view_id(Some(last), wall_ms);
                 let bases = revision_base(stream, last) + STATES.len() as u64..1 << 53;
                 assert!(bases.contains(&revision_base(stream, next)));
                 last = next;
@@ -180,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_new_stream_begins_above_a_busy_one_whose_view_is_as_new() {
-        let (view, day_ms) = (next_view_id(None, NOW, true), 86_400_000);
+        let (view, day_ms) = (next_view_id(None, NOW), 86_400_000);
         let reached = revision_base(JobId::v7(NOW - day_ms, 0), view) + 3 * 100 * day_ms;
         assert!(revision_base(JobId::v7(NOW, 0), view) > reached);
     }
@@ -189,7 +162,7 @@ mod tests {
     fn a_restored_stream_passes_one_that_had_its_name_meanwhile() {
         const YEAR: u64 = 365 * 86_400_000;
         let revision = |made_ms: u64, jumps: &Jumps, batches| {
-            let ids = (JobId(u128::from(made_ms) << 80), next_view_id(None, made_ms + 5, true));
+            let ids = (JobId(u128::from(made_ms) << 80), next_view_id(None, made_ms + 5));
             Label { name: "", ids, jumps }.revision(batches)
         };
         let restored = revision(50 * YEAR, &Jumps::NONE.with(1 << 30, YEAR), (1 << 30) + 1);

@@ -17,7 +17,7 @@ use crate::scan::Group;
 use crate::shard::{Hosts, Sharding};
 
 /// Where the partial states of a fold go.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Shuffle {
     /// The coordinator's name for the fold.
     pub fold: u64,
@@ -69,10 +69,8 @@ impl Shuffle {
         }
         for ((host, own), lists) in hosts.into_iter().zip(lists) {
             if !own.and(report.shards).is_empty() {
-                parcels
-                    .entry(host)
-                    .or_default()
-                    .push((slot, lists.into_iter().map(Bytes::from).collect()));
+                let lists = lists.into_iter().map(Bytes::from).collect();
+                parcels.entry(host).or_default().push((slot, lists));
             }
         }
         folded.displaced_events.truncate(DISPLACED + 1);
@@ -93,10 +91,8 @@ pub fn merge_partials(
     let mut by_shard = BTreeMap::<_, Vec<_>>::new();
     for list in lists {
         Partial::for_each(list, |partial, _| {
-            by_shard
-                .entry(sharding.of(partial.key).ok_or(TreeError::Malformed)?)
-                .or_default()
-                .push(partial);
+            let shard = sharding.of(partial.key).ok_or(TreeError::Malformed)?;
+            by_shard.entry(shard).or_default().push(partial);
             Ok(())
         })?;
     }

@@ -49,7 +49,7 @@ impl Progress {
 }
 
 /// A sweep in progress.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
     /// The runs, as they were when it began.
     pub runs: Vec<Run>,
@@ -191,10 +191,7 @@ impl Sweep {
         }
         output.opened += opened;
         output.row_bytes += rows.bytes();
-        let json = match self.successor {
-            Some(successor) => label.json_before(successor, view, &rows, &self.cut, now)?,
-            None => label.json(view, &rows, (&self.cut, &self.marks), now)?,
-        };
+        let json = label.json(view, &rows, (&self.cut, &self.marks), now, self.successor)?;
         let all = rows.all();
         let next = all.get(json.len()).map(|(key, _)| *key).or(scan.peek()).map(<[u8]>::to_vec);
         let stamp = self.until.stamp;
@@ -203,13 +200,12 @@ impl Sweep {
         {
             let digest = digest_of(&json);
             let differs = digest != before;
-            output
-                .rows
-                .extend((may_differ && (differs || is_doubted || !are_kept)).then_some(json));
+            if may_differ && (differs || is_doubted || !are_kept) {
+                output.rows.push(json);
+            }
             if differs && are_kept {
-                output
-                    .digests
-                    .push(shard, &Record { key, pane: DIGESTS, stamp, state: &digest })?;
+                let record = Record { key, pane: DIGESTS, stamp, state: &digest };
+                output.digests.push(shard, &record)?;
             }
         }
         Ok(next)

@@ -48,13 +48,12 @@ impl Host {
     /// Keeps a stripe in memory, and returns its name.
     pub fn keep(&mut self, stripes: NewSegments) -> u64 {
         let name = self.segments.len() as u64;
-        self.segments.extend(
-            stripes
-                .into_iter()
-                .flatten()
-                .map(|(shard, bytes)| ((Address::Memory(name), shard), bytes)),
-        );
+        self.store(Address::Memory(name), stripes.into_iter().flatten());
         name
+    }
+
+    fn store(&mut self, address: Address, segments: impl IntoIterator<Item = (Slot, Bytes)>) {
+        self.segments.extend(segments.into_iter().map(|(shard, bytes)| ((address, shard), bytes)));
     }
 
     /// Takes in the answer of a slot for one view.
@@ -94,9 +93,7 @@ impl Host {
         }
         merge.advance(merged, Address::Log(edge, self.entries));
         for stripe in stripes {
-            let address = Address::Log(edge, self.entries);
-            self.segments
-                .extend(stripe.into_iter().map(|(shard, bytes)| ((address, shard), bytes)));
+            self.store(Address::Log(edge, self.entries), stripe);
             self.entries += 1;
         }
         Ok(())

@@ -45,10 +45,10 @@ pub struct Tree {
     /// Which ones they are. It is stored in [`FieldsV26`](super::manifest_format::FieldsV26).
     #[serde(skip)]
     pub(crate) lacking: Lacking,
-    /// Of the kept panes. They are stored there, too.
+    /// The events of the kept panes that lack a partner in a join. They are stored there, too.
     #[serde(skip)]
     pub(crate) unmatched: Unmatched,
-    /// They are stored there, too.
+    /// The rows that lack a failed event. They are stored there, too.
     #[serde(skip)]
     pub(crate) marks: Marks,
     /// Earlier events were retired when the view was created.
@@ -78,7 +78,6 @@ pub struct Tree {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct History {
     pub(crate) digests: Digests,
-
     /// The view under whose id these rows are stored, if that is another one.
     pub(crate) rows_of: Option<ViewId>,
     /// How far it is, while it is to replace another view.
@@ -101,12 +100,9 @@ impl Tree {
     /// The view as it is now.
     #[must_use]
     pub fn readable(&self) -> Readable {
-        Readable {
-            runs: self.states().cloned().collect(),
-            expired_ms: self.expired_ms,
-            sharding: self.sharding,
-            tainted: KeySet::new(),
-        }
+        let Self { expired_ms, sharding, .. } = *self;
+        let runs = self.states().cloned().collect();
+        Readable { runs, expired_ms, sharding, tainted: KeySet::new() }
     }
 
     pub(crate) fn states(&self) -> impl Iterator<Item = &Run> {
@@ -243,10 +239,8 @@ impl Tree {
 
     /// Some panes are folded again. Only a fold of all their keys counts their failures again.
     pub(crate) fn void(&mut self, void: &Void) {
-        self.runs
-            .iter_mut()
-            .filter(|run| run.bounds.has_pane_in(&void.panes))
-            .for_each(|run| run.void(void));
+        let runs = self.runs.iter_mut().filter(|run| run.bounds.has_pane_in(&void.panes));
+        runs.for_each(|run| run.void(void));
         self.compactions.iter_mut().for_each(|compaction| compaction.output.void(void));
         self.failed.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
         self.unmatched.retain(|pane, _| void.keys.is_some() || !void.panes.contains(pane));
@@ -377,18 +371,9 @@ impl Tree {
     pub(crate) fn begin_sweep_of(&mut self, runs: Vec<Run>, view: &View, cut: Cut, now: Progress) {
         let (since, purged_ms) = (self.published, self.purged_ms());
         let until = Progress { final_ms: now.final_ms.max(since.final_ms), ..now };
-        let mut sweep = Sweep {
-            runs,
-            cut,
-            since,
-            until,
-            purged_ms,
-            remaining: Remaining::default(),
-            digests: self.history.digests,
-            next_shown: None,
-            successor: None,
-            marks: self.marks.clone(),
-        };
+        let (digests, marks) = (self.history.digests, self.marks.clone());
+        let mut sweep =
+            Sweep { runs, cut, since, until, purged_ms, digests, marks, ..Sweep::default() };
         sweep.remaining = Remaining::all_of(run::shards_of(sweep.changed_runs(view).0));
         self.sweep = Some(sweep);
     }

@@ -23,17 +23,9 @@ pub fn fold_windows(
     let request = Request::new(plan, wanted);
     let role = |event: &Sighting| request.role(event);
     let (batches, near) = (&wanted.batches(), &wanted.all_batches());
-    worker.fold(
-        &Input {
-            batches,
-            near,
-            role: &role,
-            horizon_ms: plan.horizon_ms(),
-            has_one_horizon: true,
-            epochs: &wanted.epochs,
-        },
-        Windows(&request),
-    )
+    let (horizon_ms, epochs) = (plan.horizon_ms(), &wanted.epochs);
+    let input = Input { batches, near, role: &role, horizon_ms, has_one_horizon: true, epochs };
+    worker.fold(&input, Windows(&request))
 }
 
 struct Windows<'w>(&'w Request<'w>);

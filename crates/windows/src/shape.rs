@@ -75,10 +75,8 @@ impl<'p> Partials<'p> {
         }
         let (request, mut events) = (self.request, std::mem::take(&mut self.buffer));
         for kind in 0..self.by_keys.len() {
-            for of_window in history
-                .events
-                .chunk_by(|a, b| request.key_of(kind, &a.event) == request.key_of(kind, &b.event))
-            {
+            let key_of = |seen: &Seen| request.key_of(kind, &seen.event);
+            for of_window in history.events.chunk_by(|a, b| key_of(a) == key_of(b)) {
                 let mut wanted = of_window
                     .iter()
                     .filter_map(|seen| Some((seen, request.window_of(kind, &seen.event)?)));
@@ -182,13 +180,8 @@ impl<'p> Partials<'p> {
         let had = |event: &Sighting| self.request.wanted.windows[window].had(&event.place);
         let is_deleted = event.kept.is_some_and(|(.., standing)| standing == Standing::Erased);
         let is_news = !is_deleted && (has_news || !(had(event) && had(original)));
-        let (origin, counts) = (event.place, original.place);
-        self.partials[window].conflicts.push(Conflict {
-            origin,
-            id: id.to_owned(),
-            counts,
-            is_news,
-        });
+        let (origin, counts, id) = (event.place, original.place, id.to_owned());
+        self.partials[window].conflicts.push(Conflict { origin, id, counts, is_news });
     }
 
     /// Notes the later windows with an event that a new one of this window precedes within the horizon.

@@ -37,7 +37,7 @@ fn a_block_of_states_and_digests_keeps_its_bytes() {
     }
     golden.bytes("digest of a row", &digest);
     golden.bytes("digest of a final row", &digest_of(&row.replace("open", "final")));
-    golden.text("id of a view with a base", next_view_id(None, 1_700_000_000_000, true).0);
+    golden.text("id of a view with a base", next_view_id(None, 1_700_000_000_000).0);
     golden.check();
 }
 

@@ -14,20 +14,26 @@ pub(super) enum Effect {
     Marks,
 }
 
-/// Collects the changes of a slot.
-pub(super) struct Changes<'c> {
-    pub(super) plan: &'c StreamPlan,
-    pub(super) scope: &'c Scope,
+/// What the changes depend on, beside the events.
+#[derive(Clone, Copy)]
+pub(super) struct Terms<'t> {
+    pub(super) plan: &'t StreamPlan,
+    pub(super) scope: &'t Scope,
     /// Whether a view sees how a key is spelled, in which copies may differ.
     pub(super) reads_spelling: bool,
     pub(super) has_one_horizon: bool,
+}
+
+/// Collects the changes of a slot.
+pub(super) struct Changes<'c> {
+    pub(super) terms: Terms<'c>,
     pub(super) folded: &'c mut Folded,
 }
 
 impl Changes<'_> {
     /// Adds the changes by the event with this index in the history of an id.
     pub(super) fn add(&mut self, history: History<'_>, at: usize, id: &str) -> Effect {
-        if matches!(self.scope, Scope::Displaced(_)) {
+        if matches!(self.terms.scope, Scope::Displaced(_)) {
             return Effect::Marks;
         }
         let event = &history.events[at].event;
@@ -40,13 +46,13 @@ impl Changes<'_> {
             Outcome::Duplicate | Outcome::Conflict | Outcome::Deleted => Effect::Marks,
         };
         // A refold marks rows, too: an earlier coordinator may have published them from a view that it never saved.
-        let Scope::New { from_ms } = *self.scope else { return effect };
+        let Scope::New { from_ms } = *self.terms.scope else { return effect };
         // A new correction of the id takes care of its older events.
         let is_corrected = history.corrections.iter().any(|seen| seen.role == Role::Folded);
         let is_open = |(old, _): &(&Sighting, _)| {
             !is_corrected && old.at_ms >= from_ms && !history.is_overruled(old)
         };
-        for (old, former) in history.followers(at, self.has_one_horizon).filter(is_open) {
+        for (old, former) in history.followers(at, self.terms.has_one_horizon).filter(is_open) {
             let before = Outcome::of(old, former);
             // The views have this event already.
             let is_there = before == Outcome::Counted
@@ -75,7 +81,7 @@ impl Changes<'_> {
         let correction = &history.corrections[at].event;
         let judged = history.judge(correction);
         let effect = if judged.0 == Outcome::Counted { Effect::Adds } else { Effect::Marks };
-        let Scope::New { from_ms } = *self.scope else { return effect };
+        let Scope::New { from_ms } = *self.terms.scope else { return effect };
         if history.corrections[..at].iter().all(|seen| seen.role == Role::Context) {
             let context =
                 Vec::from_iter(history.all().filter(|seen| seen.role == Role::Context).copied());
@@ -107,7 +113,7 @@ impl Changes<'_> {
             return;
         }
         if before == Outcome::Counted && !takes_over {
-            self.folded.displaced.insert(self.plan.window_start(old.at_ms));
+            self.folded.displaced.insert(self.terms.plan.window_start(old.at_ms));
             self.folded.displaced_events.push((old.batch(), old.place));
         }
         *self.count(old, before) -= 1;
@@ -115,7 +121,7 @@ impl Changes<'_> {
     }
 
     fn give_one_row(&self, one: &Sighting, other: &Sighting) -> bool {
-        one.is_copy_of(other) && !self.reads_spelling
+        one.is_copy_of(other) && !self.terms.reads_spelling
     }
 
     /// Counts the new outcome of an event.
@@ -133,7 +139,8 @@ impl Changes<'_> {
     }
 
     fn count(&mut self, event: &Sighting, outcome: Outcome) -> &mut i64 {
-        let counts = self.folded.counts.entry(self.plan.window_start(event.at_ms)).or_default();
+        let counts =
+            self.folded.counts.entry(self.terms.plan.window_start(event.at_ms)).or_default();
         match outcome {
             Outcome::Counted => &mut counts.counted,
             Outcome::Duplicate | Outcome::Deleted => &mut counts.duplicates,

@@ -48,8 +48,7 @@ impl Manifest {
     }
 
     fn is_copying(&self) -> bool {
-        let mut merges = self.trees.values().flat_map(|tree| &tree.compactions);
-        merges.any(|merge| merge.resharding.is_some() && !merge.is_done())
+        self.merges().any(|(_, merge)| merge.resharding.is_some() && !merge.is_done())
     }
 
     fn begin_copies(

@@ -96,17 +96,13 @@ impl<'r> RecountedView<'r, '_> {
             }
             let cut = last.map_or(&nothing, |last| &self.cuts[&*last.cut]);
             // The view before this one has ended the key, and this one has published nothing yet.
-            if *settled == nothing
-                && last.is_some_and(|last| last.columns.ends_with(ViewRow::DELETED))
-            {
+            if *settled == nothing && last.is_some_and(Last::is_deleted) {
                 verdict.pending += 1;
                 continue;
             }
             // No row can be counted as of a cut before a correction whose old values are erased.
-            let Some(cut) = [cut, settled]
-                .into_iter()
-                .find(|cut| last.is_none() || cut.reaches(self.events.erased()))
-            else {
+            let is_countable = |cut: &&Cut| last.is_none() || cut.reaches(self.events.erased());
+            let Some(cut) = [cut, settled].into_iter().find(is_countable) else {
                 verdict.pending += 1;
                 continue;
             };
@@ -133,9 +129,7 @@ impl<'r> RecountedView<'r, '_> {
             return verdict;
         }
         let known: HashSet<_> = groups.iter().map(|group| group.text.as_str()).collect();
-        for (key, last) in
-            self.rows.by_key.iter().filter(|(_, last)| !last.columns.ends_with(ViewRow::DELETED))
-        {
+        for (key, last) in self.rows.by_key.iter().filter(|(_, last)| !last.is_deleted()) {
             let mut differs = |published, recounted| {
                 verdict.wrong.push(Difference { what: key.to_string(), published, recounted });
             };

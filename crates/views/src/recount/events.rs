@@ -78,7 +78,6 @@ impl KeptEvents {
             if place.is_correction() && event.terms.id_hash.is_some() {
                 self.1.push(self.0.len());
             }
-            let (arrival, is_outranked) = (event.terms.arrival, event.terms.is_outranked);
             self.0.push(Event {
                 id,
                 at_ms,
@@ -86,8 +85,8 @@ impl KeptEvents {
                 place,
                 horizon_ms,
                 is_tombstone,
-                arrival,
-                is_outranked,
+                arrival: event.terms.arrival,
+                is_outranked: event.terms.is_outranked,
                 content,
             });
         }

@@ -19,6 +19,11 @@ pub(super) struct Last {
 }
 
 impl Last {
+    /// Whether its key has no events any more.
+    pub(super) fn is_deleted(&self) -> bool {
+        self.columns.ends_with(ViewRow::DELETED)
+    }
+
     /// Whether it lacks an event, and so has neither aggregates nor a cut.
     pub(super) fn is_marked(&self) -> bool {
         self.cut.is_empty()
