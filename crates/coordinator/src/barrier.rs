@@ -175,7 +175,7 @@ impl Queries {
     /// holder may be gone.
     pub(super) fn keep(&mut self, query: Query, read: &Cut) {
         if query.needs().is_some_and(|held| read.reaches(&held.ends)) {
-            self.passed.drain(..self.passed.len().saturating_sub(QUERIES));
+            self.passed.retain_back(QUERIES);
             self.passed.push_back(query);
         }
     }
@@ -258,11 +258,9 @@ impl Queries {
 
     /// Whether some query waits for a fold of batches between two cuts, and for no later batch.
     pub(super) fn need_fold(&self, folded: &Cut, read: &Cut) -> bool {
-        let of_views = self
-            .all
-            .iter()
-            .filter(|query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_) | Kind::Keys));
-        let mut needs = of_views.filter_map(Query::needs);
+        let is_of_views =
+            |query: &&Query| matches!(query.scope.kind, Kind::Snapshot | Kind::Pin(_) | Kind::Keys);
+        let mut needs = self.all.iter().filter(is_of_views).filter_map(Query::needs);
         needs.any(|held| read.reaches(&held.ends) && !folded.reaches(&held.ends))
     }
 

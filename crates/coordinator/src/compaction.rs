@@ -73,14 +73,13 @@ impl Stream {
         }
         self.advance_compaction();
         // Rows come last, when all dead letters that go are known.
-        match self.state.compacting() {
-            Some(Compacting { step: Some(_), .. }) => self.take_blocks(facts, out, job).is_some(),
-            Some(compacting) if compacting.todo.is_empty() => {
-                self.archive(facts, out, job).is_some()
-            }
-            Some(_) => self.pack(facts, out, job).is_some(),
-            None => false,
-        }
+        let Some(compacting) = self.state.compacting() else { return false };
+        let begun = match compacting.step {
+            Some(_) => self.take_blocks(facts, out, job),
+            None if compacting.todo.is_empty() => self.archive(facts, out, job),
+            None => self.pack(facts, out, job),
+        };
+        begun.is_some()
     }
 
     /// Whether the compaction takes the next step, too. With one step for each round, it may archive rounds no faster
@@ -115,9 +114,8 @@ impl Stream {
                 let is_due = |tree: &Tree| {
                     tree.sweep.is_none() && tree.compactions.is_empty() && has_old_runs(tree)
                 };
-                compacting.views.extend(
-                    manifest.trees.iter().filter(|(_, tree)| is_due(tree)).map(|(view, _)| *view),
-                );
+                let due = manifest.trees.iter().filter(|(_, tree)| is_due(tree));
+                compacting.views.extend(due.map(|(view, _)| *view));
             }
             compacting
                 .views
@@ -191,14 +189,8 @@ impl Stream {
 
     /// Goes on with a step once all slots have answered.
     fn take_blocks(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Option<()> {
-        let round = self
-            .state
-            .compacting
-            .as_mut()?
-            .step
-            .as_mut()?
-            .round
-            .take_if(|round| round.open.is_empty())?;
+        let step = self.state.compacting.as_mut()?.step.as_mut()?;
+        let round = step.round.take_if(|round| round.open.is_empty())?;
         self.assemble(facts, out, job, Vec::from_iter(round.done))
     }
 
@@ -266,21 +258,16 @@ impl Stream {
     pub(super) fn store_parts(&mut self, job: JobId, mut outcome: Assembled) {
         let compacting = self.state.compacting.as_deref_mut();
         let Some(Compacting { step: Some(step), .. }) = compacting else { return };
-        let entries = Vec::from_iter(outcome.parts.drain(..).enumerate().map(
-            |(nth, NewPart { info, place, deltas })| {
-                let edge = step.names.edge(info.kind(), place.unwrap_or((0, nth)));
-                let stored = deltas
-                    .iter()
-                    .filter(|(_, delta)| delta.is_empty())
-                    .map(|(slot, _)| *slot)
-                    .collect();
-                let events =
-                    if info.kind() == PartOf::Events { self.slots } else { SlotSet::EMPTY };
-                let slots = events.minus(stored).or(SlotSet::META);
-                step.parts.push((edge, info));
-                Entry::new(EntryKey { job, edge, number: 0 }, Source::default(), slots, &deltas)
-            },
-        ));
+        let mut entries = Vec::new();
+        for (nth, NewPart { info, place, deltas }) in outcome.parts.drain(..).enumerate() {
+            let edge = step.names.edge(info.kind(), place.unwrap_or((0, nth)));
+            let stored = deltas.iter().filter(|(_, delta)| delta.is_empty()).map(|(slot, _)| *slot);
+            let events = if info.kind() == PartOf::Events { self.slots } else { SlotSet::EMPTY };
+            let slots = events.minus(stored.collect()).or(SlotSet::META);
+            let key = EntryKey { job, edge, number: 0 };
+            step.parts.push((edge, info));
+            entries.push(Entry::new(key, Source::default(), slots, &deltas));
+        }
         step.outcome = outcome;
         self.store(entries);
     }
@@ -297,10 +284,10 @@ impl Stream {
 
     /// The stream is between two steps. One of the compaction that has not taken effect is taken again, unless slots work on it.
     pub(super) fn end_compaction_step(&mut self) {
+        let has_failed =
+            |step: &mut compacting::Step| step.round.as_ref().is_none_or(|round| round.is_broken);
         if let Some(compacting) = &mut self.state.compacting
-            && let Some(step) = compacting
-                .step
-                .take_if(|step| step.round.as_ref().is_none_or(|round| round.is_broken))
+            && let Some(step) = compacting.step.take_if(has_failed)
         {
             step.round.into_iter().for_each(|round| compacting.turns.follow(round.turns));
             compacting.failures += 1;

@@ -120,7 +120,7 @@ impl Comparison {
 
     /// Whether this node's copy of an entry is known to be the one that counts.
     pub(super) fn has_checked(&self, facts: &Facts, edge: Edge, number: u64) -> bool {
-        self.checked.get(&edge).is_some_and(|numbers| numbers.contains(number)) || !compares(facts)
+        batch_set::contains(&self.checked, (edge, number)) || !compares(facts)
     }
 
     /// W disks have confirmed these entries to their sender.
@@ -192,11 +192,9 @@ impl Comparison {
             let differs = |holding: &&Holding| {
                 facts.ledger.edge(job, holding.edge).is_some_and(|own| !own.agrees_with(holding))
             };
-            let differing = holdings.iter().filter(differs);
-            batch_set::extend(
-                &mut self.suspects,
-                differing.map(|holding| (&holding.edge, &holding.numbers)),
-            );
+            for Holding { edge, numbers, .. } in holdings.iter().filter(differs) {
+                self.suspects.entry(*edge).or_default().union(numbers);
+            }
         }
         if let Some(round) = round {
             round.open.remove(&from);
@@ -283,9 +281,7 @@ impl Comparison {
     /// A round about all entries has ended. Its suspects hold the stream up until they are judged.
     fn note_checked(&mut self, facts: &Facts, job: JobId, round: &Round) {
         let suspects = &self.suspects;
-        let is_suspect =
-            |edge, number| suspects.get(&edge).is_some_and(|numbers| numbers.contains(number));
-        self.disputes.retain(|(edge, number), _| is_suspect(*edge, *number));
+        self.disputes.retain(|place, _| batch_set::contains(suspects, *place));
         for (edge, numbers) in &round.asked {
             let numbers = match *edge {
                 Edge::JOB => round
@@ -340,14 +336,12 @@ impl Comparison {
 impl Round {
     /// Those of some entries of the job log that enough members have.
     fn durable(&self, facts: &Facts, numbers: &Coverage) -> Coverage {
-        let logs = self.answers.iter().filter_map(|(node, holdings)| {
+        let logs = Vec::from_iter(self.answers.iter().filter_map(|(node, holdings)| {
             Some((*node, &holdings.iter().find(|holding| holding.edge == Edge::JOB)?.numbers))
-        });
-        let logs = Vec::from_iter(logs);
-        let holders = |number| logs.iter().filter(move |(_, log)| log.contains(number));
-        numbers
-            .iter()
-            .filter(|number| facts.suffice(holders(*number).map(|(node, _)| *node)))
-            .collect()
+        }));
+        let holders = |number| {
+            logs.iter().filter_map(move |(node, log)| log.contains(number).then_some(*node))
+        };
+        numbers.iter().filter(|number| facts.suffice(holders(*number))).collect()
     }
 }

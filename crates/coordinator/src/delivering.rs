@@ -18,6 +18,7 @@ use cortado_protocol::{Coverage, Edge, JobId, Rules, content_hash};
 use cortado_stream::{OutputBatch, Webhook};
 
 use super::deliveries::{Deliveries, Delivery, DeliveryError, Sending};
+use super::state::webhooks;
 use super::stream::{Step, Stream};
 use super::{Streams, reading, requests};
 
@@ -37,21 +38,17 @@ const HALTED_PAUSE: Duration = Duration::from_secs(1);
 const HALTED_ATTEMPTS: u32 = 4;
 
 impl Stream {
-    fn webhooks<'s>(&'s self, log: &'s StreamLog) -> impl Iterator<Item = &'s Webhook> {
-        let of_views = log.views.current().filter_map(|view| view.webhook.as_ref());
-        self.plan.webhooks().iter().chain(of_views)
-    }
-
     /// The entry with a seed, if a webhook waits for one.
     pub(super) fn missing_seed(&self, facts: &Facts, job: JobId) -> Option<JobEntry> {
         let log = facts.jobs[job].stream();
-        (log.seeds.is_empty() && self.webhooks(log).any(Webhook::needs_seed))
+        (log.seeds.is_empty() && webhooks(log, &self.plan).any(Webhook::needs_seed))
             .then(|| JobEntry::WebhookSeed(Webhook::seed(&facts.config.streams.entropy, job)))
     }
 
     /// The secret of an output's webhook, once it is durable. One that a user has named is not returned.
     pub(super) fn secret_of(&self, log: &StreamLog, output: &str) -> Result<String, ClientError> {
-        let Some(webhook) = self.webhooks(log).find(|webhook| webhook.output == output) else {
+        let Some(webhook) = webhooks(log, &self.plan).find(|webhook| webhook.output == output)
+        else {
             let message = format!("no webhook of the stream gets rows of '{output}'");
             return Err(ClientError::not_found(message));
         };
@@ -82,13 +79,10 @@ impl Stream {
         });
         let is_added =
             |view| self.state.manifest().is_some_and(|manifest| manifest.trees.contains_key(&view));
-        let of_views = views
-            .current()
-            .filter(|view| is_added(view.id))
-            .filter_map(|view| Some((view.webhook.as_ref()?, Some(view.id))));
-        for (webhook, view) in
-            self.plan.webhooks().iter().map(|webhook| (webhook, None)).chain(of_views)
-        {
+        let added = views.current().filter(|view| is_added(view.id));
+        let of_views = added.filter_map(|view| Some((view.webhook.as_ref()?, Some(view.id))));
+        let of_plan = self.plan.webhooks().iter().map(|webhook| (webhook, None));
+        for (webhook, view) in of_plan.chain(of_views) {
             if self.deliveries.all.iter().all(|delivery| delivery.webhook.output != webhook.output)
                 && self.is_settled_here(facts, job)
             {
@@ -109,13 +103,12 @@ impl Stream {
         {
             return;
         }
-        let brief = facts.jobs.get(job).and_then(|log| log.brief.as_ref());
+        let (log, brief) = (facts.jobs[job].stream(), facts.jobs[job].brief.as_ref());
         let is_admins =
             brief.is_some_and(|brief| Caller::is_admins_stream(brief.owner(), brief.plan_name()));
         // A stream that is made again repeats cuts and places. Earlier streams keep the ids that receivers know.
         let names_stream = brief.is_some_and(|brief| brief.rules > Rules::V2);
-        let is_halted = facts.jobs[job].stream().is_halted;
-        let is_paused = facts.jobs[job].stream().is_paused();
+        let (is_halted, is_paused) = (log.is_halted, log.is_paused());
         for place in 0..self.deliveries.all.len() {
             let Deliveries { all, letters, .. } = &mut self.deliveries;
             let delivery = &mut all[place];
@@ -139,7 +132,7 @@ impl Stream {
                 letters.extend(open.into_iter().map(|at| delivery.give_up(at)));
             }
             delivery.advance();
-            let seeds = Vec::from_iter(facts.jobs[job].stream().seeds.iter().copied());
+            let seeds = Vec::from_iter(log.seeds.iter().copied());
             let is_signed = !(seeds.is_empty() && delivery.webhook.needs_seed());
             let target = Target { webhook: Arc::clone(&delivery.webhook), seeds, is_admins };
             if !is_paused && is_signed {

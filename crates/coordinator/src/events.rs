@@ -15,6 +15,7 @@ use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, PartOf, Slot, S
 use serde::{Deserialize, Serialize};
 
 use super::reading;
+use crate::errors::refuse;
 use crate::slot_round::SlotRound;
 
 mod referral;
@@ -66,7 +67,7 @@ pub(super) struct Reads {
     referred: BTreeMap<Origin, (JobId, Duration)>,
     /// Answers for the coordinators of streams: which batches of a publisher are complete, if that could be
     /// found out.
-    checked: Vec<(JobId, Edge, Option<Coverage>)>,
+    pub(super) checked: Vec<(JobId, Edge, Option<Coverage>)>,
     /// The searches that have ended.
     pub(super) searched: Vec<Searched>,
 }
@@ -155,10 +156,8 @@ impl Reads {
         job: JobId,
         slots: SlotRound,
     ) -> Option<u64> {
-        let read = Read {
-            for_stream: true,
-            ..Read::new(facts, job, Edge::JOB, slots, RequestKind::Search)
-        };
+        let read = Read::new(facts, job, Edge::JOB, slots, RequestKind::Search);
+        let read = Read { for_stream: true, ..read };
         let id = out.fresh_id();
         self.ask(facts, out, (facts.config.node, id), read).is_none().then_some(id)
     }
@@ -180,11 +179,6 @@ impl Reads {
         let mut read = Read { for_stream: true, ..Read::whole_of(facts, (job, edge), there) };
         read.slots.ask(facts, out, job);
         self.all.insert((facts.config.node, out.fresh_id()), read);
-    }
-
-    /// Takes the answers for the coordinators of streams.
-    pub(super) fn take_checked(&mut self) -> Vec<(JobId, Edge, Option<Coverage>)> {
-        std::mem::take(&mut self.checked)
     }
 
     fn ask(
@@ -424,15 +418,14 @@ impl Read {
 
     /// What all slots of a search have found.
     fn found(&self) -> Result<Found, ClientError> {
-        let all = self.slots.done.values().try_fold(Found::default(), |all, answer| {
-            let Found { taken, deleted } = frame::from_postcard(answer).ok()?;
-            Some(Found {
-                taken: [all.taken, taken].concat(),
-                deleted: [all.deleted, deleted].concat(),
-            })
-        });
-        all.filter(|_| self.slots.open.is_empty())
-            .ok_or_else(|| ClientError::unavailable("a slot's ids could not be read: try again"))
+        let unread = || ClientError::unavailable("a slot's ids could not be read: try again");
+        let found = self.slots.outputs::<Found>().ok().filter(|_| self.slots.open.is_empty());
+        let mut all = Found::default();
+        for Found { taken, deleted } in found.ok_or_else(unread)? {
+            all.taken.extend(taken);
+            all.deleted.extend(deleted);
+        }
+        Ok(all)
     }
 
     fn finish(self, facts: &Facts, out: &mut Outbox, origin: Origin) {
@@ -530,8 +523,4 @@ fn lacking(counts: &Bytes, parts: &[Bytes]) -> u64 {
 fn slots_of(facts: &Facts, job: JobId) -> SlotSet {
     let slots = facts.jobs.get(job).map_or(0, |log| log.slots(&facts.config));
     SlotSet::first(usize::from(slots)).or(SlotSet::META)
-}
-
-fn refuse(out: &mut Outbox, origin: Origin, kind: ErrorKind, message: &str) {
-    out.answer(origin, ClientResponse::error(kind, message), Bytes::new());
 }

@@ -51,7 +51,6 @@ mod delivering;
 mod disputes;
 mod duties;
 mod ended;
-mod ending;
 mod errors;
 mod events;
 mod folds;
@@ -177,7 +176,7 @@ impl Streams {
         for Searched { job, id, outcome } in self.reads.searched.drain(..) {
             self.all.entry(job).and_modify(|stream| stream.on_searched(id, outcome));
         }
-        for (job, edge, whole) in self.reads.take_checked() {
+        for (job, edge, whole) in self.reads.checked.drain(..) {
             if let Some(stream) = self.all.get_mut(&job) {
                 stream.committed.found(edge, whole, facts.is_closed(job, edge));
             }
@@ -219,7 +218,7 @@ impl Streams {
     pub(crate) fn after_change(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) -> Next {
         self.reads.give_up_of(Some(job), |node| facts.members.is_lost(node));
         if let Some(stream) = self.all.get_mut(&job) {
-            stream.ending.ask_again();
+            stream.has_asked_members = false;
             // Copies are being moved now, so earlier answers about them do not count.
             stream.sealing = None;
             stream.lose_workers(|node| facts.members.is_lost(node));
@@ -232,7 +231,9 @@ impl Streams {
     pub(crate) fn count_again(&mut self, facts: &Facts) {
         for stream in self.all.values_mut() {
             stream.queries.count_again();
-            stream.ending.count_again();
+            if let Step::Ask(_, answered) = &mut stream.step {
+                answered.clear();
+            }
             stream.sealing = None;
             stream.retiring.take_if(|retiring| !retiring.poll.is_enough(facts));
         }
@@ -265,8 +266,8 @@ impl Streams {
         let has_searched = !self.reads.searched.is_empty();
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return Next::Nothing };
-        match &mut stream.step {
-            Step::Gather(asked) if *asked == attempt => {
+        match stream.step {
+            Step::Gather(asked) if asked == attempt => {
                 stream.step = Step::Idle;
                 stream.gathering.ended(facts.now);
             }
@@ -309,9 +310,10 @@ impl Streams {
                 stream.gathering.ended(facts.now);
                 stream.ask_again(facts, job);
             }
-            Step::Ask(asked) if *asked == attempt => {
+            Step::Ask(asked, answered) if *asked == attempt => {
+                // No node has sent more entries. That proves nothing of those that did not answer in time.
+                stream.has_asked_members = facts.are_read_quorum(answered);
                 stream.step = Step::Idle;
-                stream.ending.conclude(facts);
             }
             _ => {
                 let is_stuck = stream.review_fold(attempt, |round| {
@@ -510,17 +512,17 @@ impl Stream {
         if !is_over || facts.misses_too_many() {
             return Next::Nothing;
         }
-        if !self.ending.has_asked {
+        // A coordinator that this node did not see may have opened another publisher.
+        if !self.has_asked_members {
             let attempt = out.fresh_id();
-            self.step = Step::Ask(attempt);
-            self.ending.ask(facts.config.node);
+            self.step = Step::Ask(attempt, [facts.config.node].into());
             let needs = vec![(Edge::JOB, Coverage::range(0, JobEntry::NUMBERS))];
             return Next::Gather { job, attempt, needs };
         }
         if !self.end_views(log.stream()) {
             return Next::Nothing;
         }
-        if self.ending.is_marked {
+        if self.has_marked_end {
             let summary = status::summary(facts, job, (log, self));
             self.step = Step::Close { summary, written: false, sent: false };
         } else {
@@ -536,7 +538,8 @@ impl Stream {
         let mut batch = OutputBatch::new(self.state.cut(), self.state.until_ms());
         batch.end = Some(edges.into_iter().collect());
         // A batch with an attachment is one entry, in which readers find the mark.
-        batch.attachment = self.snapshot(log, &ALL_TIMES, |_| true).map(|mut end| {
+        let end = self.snapshot(self.state.manifest(), log, &ALL_TIMES, &|_| true);
+        batch.attachment = end.map(|mut end| {
             end.unmatched = self.all_unmatched(log);
             Attachment::End(end.pack())
         });

@@ -5,7 +5,7 @@
 //! opens it. A stream that has had no statement needs no catalog.
 
 use cortado_core::coordinator::{
-    CatalogChange, Facts, InternalRequest, Outbox, StreamLog, StreamOutbox,
+    CatalogChange, Facts, InternalRequest, Outbox, Pending, StreamLog, StreamOutbox,
 };
 use cortado_protocol::client::ClientError;
 use cortado_protocol::outbox::{Fence, Position};
@@ -131,17 +131,12 @@ impl Stream {
 
     /// Whether no commit can have events that the retirement in progress would lose. Otherwise it raises the fence.
     pub(super) fn fence_retirement(&self, facts: &Facts, out: &mut Outbox, job: JobId) -> bool {
-        let retires = |retired_ms| {
-            !Floors::NOTHING_RETIRED.contains(&retired_ms)
-                && Some(retired_ms) > self.state.retired_ms()
-        };
-        let Some(own) = self
-            .retiring
-            .as_ref()
-            .filter(|own| retires(own.retired_ms) && exists(facts.jobs[job].stream()))
-        else {
+        let Some(own) = &self.retiring else { return true };
+        let retires = !Floors::NOTHING_RETIRED.contains(&own.retired_ms)
+            && Some(own.retired_ms) > self.state.retired_ms();
+        if !retires || !exists(facts.jobs[job].stream()) {
             return true;
-        };
+        }
         let retiring = Some((own.before_ms, self.plan.last_end_by(own.retired_ms)));
         match applied(facts, job) {
             Some(outbox) if outbox.status.fence.retiring >= retiring => {
@@ -158,11 +153,9 @@ impl Stream {
     /// The change by which an admin gives up committed events that no member has any more.
     pub(super) fn give_up_lost(&self, facts: &Facts, job: JobId) -> Option<CatalogChange> {
         let outbox = applied(facts, job).filter(|_| facts.away() == 0)?;
-        if let Some(lost) = outbox
-            .pending
-            .iter()
-            .find(|pending| !pending.is_skipped && self.relay.has_lost(facts.now, pending))
-        {
+        let is_lost =
+            |pending: &&Pending| !pending.is_skipped && self.relay.has_lost(facts.now, pending);
+        if let Some(lost) = outbox.pending.iter().find(is_lost) {
             tracing::error!(%job, version = lost.version, "the lost events of a commit are skipped");
             return Some(CatalogChange::Skip { stream: job, part: lost.events.part });
         }

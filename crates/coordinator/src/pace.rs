@@ -96,10 +96,8 @@ impl Pace {
 
 fn send(facts: &Facts, out: &mut Outbox, job: JobId, limits: Vec<(Edge, u64)>) {
     if !limits.is_empty() {
-        out.send_to_all(
-            facts.members.reachable.iter().copied(),
-            &PeerMessage::Pace { job, limits },
-        );
+        let members = facts.members.reachable.iter().copied();
+        out.send_to_all(members, &PeerMessage::Pace { job, limits });
     }
 }
 

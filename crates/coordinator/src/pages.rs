@@ -11,6 +11,7 @@ use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::ViewResponse;
 use cortado_protocol::{Edge, JobId, NodeId, Slot, SlotSet};
 
+use crate::errors::refuse;
 use crate::slot_round::SlotRound;
 
 /// By then the client's node has asked again.
@@ -91,7 +92,7 @@ impl Pages {
     /// The rows can't be computed.
     pub(super) fn on_failed(&mut self, out: &mut Outbox, attempt: u64, why: &str) {
         if let Some(read) = self.0.remove(&attempt) {
-            out.answer(read.origin, ClientResponse::error(ErrorKind::Ended, why), Bytes::new());
+            refuse(out, read.origin, ErrorKind::Ended, why);
         }
     }
 
@@ -103,22 +104,19 @@ impl Pages {
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         self.0.retain(|_, read| facts.now < read.since + PATIENCE);
         self.0.values_mut().for_each(|read| read.round.ask(facts, out, read.job));
-        self.0
-            .extract_if(.., |_, read| read.round.is_broken)
-            .for_each(|(_, read)| read.fail(out, false));
+        let broken = self.0.extract_if(.., |_, read| read.round.is_broken);
+        broken.for_each(|(_, read)| read.fail(out, false));
     }
 }
 
 impl Read {
     /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone.
     pub(super) fn fail(&self, out: &mut Outbox, is_gone: bool) {
-        let response = match is_gone && self.snapshot.is_some() {
-            true => ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired)),
-            false => ClientResponse::error(
-                ErrorKind::Unavailable,
-                "no live node has all rows of the view: start the nodes that are down",
-            ),
-        };
-        out.answer(self.origin, response, Bytes::new());
+        if is_gone && self.snapshot.is_some() {
+            let expired = ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired));
+            return out.answer(self.origin, expired, Bytes::new());
+        }
+        let message = "no live node has all rows of the view: start the nodes that are down";
+        refuse(out, self.origin, ErrorKind::Unavailable, message);
     }
 }

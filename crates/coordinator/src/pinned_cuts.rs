@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use cortado_protocol::outbox::Position;
 use cortado_stream::Cut;
+use cortado_views::{Manifest, Pinned};
 
 /// How long a pause waits for its pin.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -35,10 +36,21 @@ pub(super) struct PinnedCut {
     pub(super) checkpoint: Option<i64>,
     pub(super) from_ms: Option<i64>,
     /// The events that count in each pane, by its start.
-    pub(super) counted: Vec<(i64, u64)>,
+    counted: Vec<(i64, u64)>,
 }
 
 impl PinnedCut {
+    /// That of a snapshot which was just taken of a manifest.
+    pub(super) fn of(
+        pinned: &Pinned,
+        manifest: Option<&Manifest>,
+        checkpoint: Option<i64>,
+    ) -> Self {
+        let panes = manifest.into_iter().flat_map(|manifest| &manifest.panes);
+        let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
+        Self { cut: pinned.cut.clone(), checkpoint, from_ms: pinned.snapshot.from_ms, counted }
+    }
+
     pub(super) fn counted_in(&self, times: &Range<i64>) -> u64 {
         self.counted.iter().filter(|(pane, _)| times.contains(pane)).map(|(_, events)| events).sum()
     }

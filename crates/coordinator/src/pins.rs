@@ -78,11 +78,10 @@ impl Pins {
         let log = facts.jobs.get(job);
         log.inspect(|log| hide_acknowledged(log.stream(), &mut pinned.snapshot));
         let brief = log.and_then(|log| log.brief.as_ref());
-        let owner = brief.map(|brief| brief.owner().to_owned()).unwrap_or_default();
+        let owner = brief.map_or_default(|brief| brief.owner().to_owned());
         let pin = Pin { coordinator, owner, hosts, views: pinned.views };
-        let others = BTreeSet::from_iter(
-            origins.iter().map(|(node, _)| *node).filter(|node| *node != coordinator),
-        );
+        let mut others = BTreeSet::from_iter(origins.iter().map(|(node, _)| *node));
+        others.remove(&coordinator);
         if !others.is_empty() && pin.views.values().any(|view| view.sharding.shards > 0) {
             let (lend, tail) =
                 (PeerMessage::Shards(job, ShardMessage::Lend(id)), frame::to_postcard(&pin));
@@ -168,20 +167,15 @@ impl Pins {
         job: JobId,
         wanted: &Borrowing,
     ) {
-        let pin = self
-            .get(facts, out, job, wanted.snapshot)
-            .filter(|pin| pin.coordinator == facts.config.node);
-        let share = pin.and_then(|pin| {
-            let view = pin.views.get(&wanted.view).filter(|view| view.is_scannable())?;
-            let view = view
-                .within(&KeyRange { windows: wanted.windows, ..KeyRange::all() }, wanted.shards);
+        let Borrowing { ticket, snapshot, view, windows, shards } = *wanted;
+        let pin = self.get(facts, out, job, snapshot);
+        let share = pin.filter(|pin| pin.coordinator == facts.config.node).and_then(|pin| {
+            let view = pin.views.get(&view).filter(|view| view.is_scannable())?;
+            let view = view.within(&KeyRange { windows, ..KeyRange::all() }, shards);
             Some(frame::to_postcard(&Share { owner: pin.owner.clone(), view }))
         });
-        out.send_with(
-            host,
-            PeerMessage::Shards(job, ShardMessage::Share(wanted.ticket)),
-            share.unwrap_or_default(),
-        );
+        let message = PeerMessage::Shards(job, ShardMessage::Share(ticket));
+        out.send_with(host, message, share.unwrap_or_default());
     }
 
     /// The runs of a stream's snapshots.

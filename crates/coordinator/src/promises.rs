@@ -84,45 +84,43 @@ pub(super) struct Sealing {
     pub(super) poll: Poll,
     /// What they hold of the publisher's batches, by slot.
     pub(super) held: BTreeMap<Slot, Coverage>,
-    /// The batches that were complete in all slots in the round before.
-    pub(super) before: Option<Coverage>,
-    /// The batches that are complete in all slots, once that is known.
-    pub(super) whole: Option<Coverage>,
-    /// Whether their summaries were fetched.
-    pub(super) gathered: bool,
-    /// How many of them were not known to be committed when their owners were last asked.
-    pub(super) unknown: Option<u64>,
+    pub(super) phase: SealPhase,
     /// The ballot of this attempt.
     pub(super) ballot: Ballot,
     /// The highest ballot that a member had promised to another attempt.
     pub(super) beaten: Option<Ballot>,
     /// The seal that members have accepted under the highest ballot.
     pub(super) accepted: Option<(Ballot, Seal)>,
-    /// The seal that members are asked to accept in this round.
-    pub(super) proposed: Option<Seal>,
+}
+
+/// The rounds of a sealing, in their order.
+pub(super) enum SealPhase {
+    /// The members say what they hold.
+    Listing,
+    /// They say it again. These batches were complete in all slots the first time.
+    ListingAgain(Coverage),
+    /// The batches that are `whole` are copied to W owners of each slot.
+    Copying {
+        whole: Coverage,
+        /// Whether their summaries were fetched.
+        gathered: bool,
+        /// How many of them were not known to be committed when their owners were last asked.
+        unknown: Option<u64>,
+    },
+    /// The members are asked to accept the seal.
+    Proposing(Seal),
 }
 
 impl Sealing {
     pub(super) fn new(edge: Edge, round: u64, ballot: Ballot) -> Self {
-        Self {
-            edge,
-            round,
-            poll: Poll::default(),
-            held: BTreeMap::new(),
-            before: None,
-            whole: None,
-            gathered: false,
-            unknown: None,
-            ballot,
-            beaten: None,
-            accepted: None,
-            proposed: None,
-        }
+        let (poll, held, beaten, accepted) = Default::default();
+        Self { edge, round, poll, held, phase: SealPhase::Listing, ballot, beaten, accepted }
     }
 
-    /// The next round of the same attempt.
-    pub(super) fn next(&self, round: u64) -> Self {
-        Self { accepted: self.accepted.clone(), ..Self::new(self.edge, round, self.ballot) }
+    /// Begins the next round of the same attempt.
+    pub(super) fn go_on(&mut self, round: u64, phase: SealPhase) {
+        let accepted = self.accepted.take();
+        *self = Self { phase, accepted, ..Self::new(self.edge, round, self.ballot) };
     }
 
     /// A member has promised to take no new batch of the publisher, and says what it has.

@@ -19,14 +19,15 @@ pub(super) fn published(facts: &Facts, job: JobId, state: &State) -> Option<Stre
         let (end, last) = (run_end(facts, job, edge, first), state.round_end(edge, first));
         (last < end).then(|| (edge, Coverage::range(first, end.min(last + AT_ONCE as u64))))
     };
-    if awaited_checkpoint(facts, job, state).is_none()
+    let awaited = awaited_checkpoint(facts, job, state);
+    if awaited.is_none()
         && let Some((edge, numbers, parts)) = state.unread_archives().next()
     {
         let parts =
             parts.into_iter().map(|part| facts.located_at(job, part, 0)).collect::<Option<_>>()?;
         return Some(StreamTask::Archived(Archived { edge, numbers, parts }));
     }
-    let wanted: Vec<_> = match awaited_checkpoint(facts, job, state) {
+    let wanted: Vec<_> = match awaited {
         Some((edge, first)) => {
             let only = |(edge, _)| (edge, Coverage::range(first, state.round_end(edge, first) + 1));
             whole_from(edge, first).map(only).into_iter().collect()
@@ -113,14 +114,11 @@ pub(super) fn gaps(
     let gap = |edge: Edge| {
         let read = state.read_of(edge);
         let last = facts.ledger.edge(job, edge).map_or(0, |index| index.meta().end());
-        let last = match state
-            .sources
-            .get(&edge)
-            .filter(|source| edge.is_old_statement() && !source.ended)
-        {
-            Some(_) if read == 0 => 0,
-            Some(_) => last.max(read + 1),
-            None => last,
+        let is_open = state.sources.get(&edge).is_some_and(|source| !source.ended);
+        let last = match edge.is_old_statement() && is_open {
+            true if read == 0 => 0,
+            true => last.max(read + 1),
+            false => last,
         };
         let last = facts.seal(job, edge).map_or(last.max(wanted.of(edge)), |seal| seal.end);
         let end = last.max(state.included().of(edge));

@@ -21,6 +21,7 @@ use cortado_protocol::{Coverage, JobId, NodeId, frame};
 
 use crate::barrier::PATIENCE;
 use crate::committed::Committed;
+use crate::errors::refuse;
 use crate::relay_workers::{RelayTask, TIMEOUT};
 use crate::state::State;
 
@@ -91,17 +92,13 @@ impl Relay {
 
     /// Why a committed batch is not in the stream yet, if it has failed.
     pub(super) fn failure(&self, now: Duration) -> Option<String> {
-        self.flights.values().find_map(|flight| {
-            let advice = if flight.is_lost(now) {
-                ". If they are lost for good, `cortado events resume` skips them"
-            } else {
-                ""
-            };
-            Some(format!(
-                "the events of a commit are not in the stream yet: {}{advice}",
-                flight.failure.as_ref()?
-            ))
-        })
+        let (flight, why) =
+            self.flights.values().find_map(|flight| Some((flight, flight.failure.as_ref()?)))?;
+        let advice = match flight.is_lost(now) {
+            true => ". If they are lost for good, `cortado events resume` skips them",
+            false => "",
+        };
+        Some(format!("the events of a commit are not in the stream yet: {why}{advice}"))
     }
 
     /// Answers a session once the commits up to a version are stored. Returns whether there is room for it.
@@ -125,11 +122,8 @@ impl Relay {
         let pending = catalog.outbox(job).into_iter().flat_map(|outbox| &outbox.pending);
         for commit in pending.filter(|commit| Some(commit.end()) > stored) {
             let (Position { edge, number: first }, end) = (commit.start, commit.end().number);
-            let missing = committed.lacks(
-                state,
-                edge,
-                &Coverage::range(state.read_of(edge).clamp(first, end), end),
-            );
+            let unread = Coverage::range(state.read_of(edge).clamp(first, end), end);
+            let missing = committed.lacks(state, edge, &unread);
             if missing.is_empty() && wanted.is_empty() {
                 self.stored = Some(commit.end());
                 continue;
@@ -156,13 +150,11 @@ impl Relay {
         for session in self.waiting.extract_if(.., |session| session.version <= stored) {
             out.answer(session.origin, ClientResponse::Accepted, Bytes::new());
         }
-        for Waiting { origin, .. } in
-            Vec::from_iter(self.waiting.extract_if(.., |session| now >= session.since + PATIENCE))
-        {
-            let why = self
-                .failure(now)
-                .unwrap_or_else(|| "the events of a commit are on their way".to_owned());
-            out.answer(origin, ClientResponse::error(ErrorKind::Unavailable, why), Bytes::new());
+        let is_overdue = |session: &mut Waiting| now >= session.since + PATIENCE;
+        for Waiting { origin, .. } in Vec::from_iter(self.waiting.extract_if(.., is_overdue)) {
+            let failure = self.failure(now);
+            let why = failure.as_deref().unwrap_or("the events of a commit are on their way");
+            refuse(out, origin, ErrorKind::Unavailable, why);
         }
     }
 
@@ -179,9 +171,9 @@ impl Relay {
         ticket: u64,
         outcome: &BatchOutcome,
     ) -> Option<Position> {
-        let (at, flight) = self.flight(ticket)?;
+        let (at, flight) = self.flights.iter_mut().find(|(_, flight)| flight.ticket == ticket)?;
         match outcome {
-            BatchOutcome::Durable { .. } => return Some(at),
+            BatchOutcome::Durable { .. } => return Some(*at),
             BatchOutcome::Retry { reason } | BatchOutcome::Held { reason } => {
                 flight.missed_at = None;
                 flight.fail(now, reason);
@@ -193,25 +185,12 @@ impl Relay {
         }
         None
     }
-
-    fn flight(&mut self, ticket: u64) -> Option<(Position, &mut Flight)> {
-        self.flights
-            .iter_mut()
-            .find(|(_, flight)| flight.ticket == ticket)
-            .map(|(at, flight)| (*at, flight))
-    }
 }
 
 impl Flight {
-    const fn new(commit: Pending) -> Self {
-        Self {
-            commit,
-            ticket: 0,
-            due: Duration::ZERO,
-            worker: None,
-            failure: None,
-            missed_at: None,
-        }
+    fn new(commit: Pending) -> Self {
+        let (ticket, due, worker, failure, missed_at) = Default::default();
+        Self { commit, ticket, due, worker, failure, missed_at }
     }
 
     fn is_lost(&self, now: Duration) -> bool {
@@ -229,11 +208,8 @@ impl Flight {
         let worker = block.and_then(|block| self.owner_of(facts, block)).unwrap_or(me);
         let patience = if worker == me { TIMEOUT } else { WORKER_PATIENCE };
         (self.ticket, self.due, self.worker) = (out.fresh_id(), facts.now + patience, Some(worker));
-        out.send_with(
-            worker,
-            PeerMessage::Shards(job, ShardMessage::Carry(self.ticket)),
-            frame::to_postcard(&task),
-        );
+        let message = PeerMessage::Shards(job, ShardMessage::Carry(self.ticket));
+        out.send_with(worker, message, frame::to_postcard(&task));
     }
 
     /// If this node owns the only block of a commit, it saves the session a round trip.

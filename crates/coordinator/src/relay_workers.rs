@@ -78,11 +78,8 @@ impl RelayWorkers {
         pieces: Result<Bytes, ClientError>,
     ) {
         let Some(mut sending) = self.0.remove(&ticket) else { return };
-        let piece = pieces
-            .as_ref()
-            .ok()
-            .and_then(|pieces| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop());
-        if let Some(Piece { bytes, is_last, .. }) = piece {
+        let last = |pieces: &Bytes| frame::from_postcard::<Vec<Piece>>(pieces).ok()?.pop();
+        if let Some(Piece { bytes, is_last, .. }) = pieces.as_ref().ok().and_then(last) {
             sending.read.extend_from_slice(&bytes);
             if !is_last {
                 return self.read(out, sending);
@@ -124,10 +121,7 @@ impl Sending {
 
     fn answer(&self, out: &mut Outbox, outcome: &BatchOutcome) {
         let (coordinator, ticket) = self.origin;
-        out.send_with(
-            coordinator,
-            PeerMessage::Shards(self.job, ShardMessage::Carried(ticket)),
-            frame::to_postcard(outcome),
-        );
+        let message = PeerMessage::Shards(self.job, ShardMessage::Carried(ticket));
+        out.send_with(coordinator, message, frame::to_postcard(outcome));
     }
 }

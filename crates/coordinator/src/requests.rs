@@ -81,9 +81,8 @@ impl Streams {
             StreamRequest::Schemas
                 if log.stream().schemas.is_empty() && facts.misses_too_many() =>
             {
-                return Err(ClientError::unavailable(
-                    "the stream's schemas may be on members that are away",
-                ));
+                let message = "the stream's schemas may be on members that are away";
+                return Err(ClientError::unavailable(message));
             }
             StreamRequest::Schemas => schemas(log.stream().schemas.last_key_value())?,
             StreamRequest::SchemaSet(set) => schemas(log.stream().schemas.get_key_value(&set))?,
@@ -100,13 +99,13 @@ impl Streams {
                 record(JobEntry::Resumed)
             }
             StreamRequest::Image => image::answer(facts, out, origin, job, stream)?,
+            StreamRequest::Resume
+                if let Some(change) = stream.and_then(|own| own.give_up_lost(facts, job)) =>
+            {
+                Answer::Catalog(change.into())
+            }
             StreamRequest::Resume => {
-                match stream.and_then(|stream| stream.give_up_lost(facts, job)) {
-                    Some(change) => Answer::Catalog(change.into()),
-                    None => {
-                        record(self.forced_verdicts(facts, job).map_or_else(|| pardon(log), Ok)?)
-                    }
-                }
+                record(self.forced_verdicts(facts, job).map_or_else(|| pardon(log), Ok)?)
             }
             StreamRequest::WebhookSecret(output) => {
                 let secret = self.running(log, job)?.secret_of(log.stream(), &output)?;
@@ -118,9 +117,8 @@ impl Streams {
                 let floors = facts.retention.floors(job).cloned();
                 let before_ms = floors.as_ref().map(|floors| floors.before_ms);
                 if state.is_some_and(|state| state.checkpoint_ballot() != before_ms) {
-                    return Err(ClientError::unavailable(
-                        "the stream's newest checkpoint is on its way",
-                    ));
+                    let message = "the stream's newest checkpoint is on its way";
+                    return Err(ClientError::unavailable(message));
                 }
                 let slots = log.slots(&facts.config);
                 now(ClientResponse::Stream(StreamResponse::Parts { floors, slots }))
@@ -182,12 +180,9 @@ impl Streams {
             StreamRequest::Coverage { edge, from, whole: false }
                 if log.ended().is_none() && facts.recovering().next().is_some() =>
             {
-                let (query, scope) = (
-                    out.fresh_id(),
-                    Scope { kind: Kind::Coverage(edge, from), ..Scope::default() },
-                );
-                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
-                Answer::Later
+                let scope = Scope { kind: Kind::Coverage(edge, from), ..Scope::default() };
+                let query = out.fresh_id();
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?
             }
             StreamRequest::Coverage { edge, from, whole: false } => {
                 now(ClientResponse::Coverage(facts.coverage((job, edge), from, None)))
@@ -322,7 +317,6 @@ fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Result<Answer, ClientError
 /// The entry that pardons the crashes of a stream.
 fn pardon(log: &JobLog) -> Result<JobEntry, ClientError> {
     not_ended(log)?;
-
     Ok(JobEntry::Pardon(log.blame().into_iter().flat_map(Blame::open).map(Crash::number).collect()))
 }
 

@@ -186,7 +186,7 @@ impl Stream {
             return;
         }
         self.commit_view_step(facts, key.job);
-        self.ending.is_marked = batch.end.is_some();
+        self.has_marked_end = batch.end.is_some();
         self.stuck &= batch.windows.is_empty() && batch.late.is_empty();
         if !batch.windows.is_empty() || !batch.late.is_empty() || self.state.has_letters() {
             self.advanced_at = now;

@@ -122,10 +122,11 @@ impl StreamCoordinator for Streams {
                 }
             }
             Event::Gathered { from, job, attempt } => {
-                if let Some(stream) = self.all.get_mut(&job)
-                    && matches!(stream.step, Step::Ask(asked) if asked == attempt)
+                if let Some(Stream { step: Step::Ask(asked, answered), .. }) =
+                    self.all.get_mut(&job)
+                    && *asked == attempt
                 {
-                    stream.ending.heard(from);
+                    answered.insert(from);
                 }
             }
             Event::Incomplete { job, attempt, missing, is_proof } => {
@@ -205,19 +206,15 @@ impl StreamCoordinator for Streams {
             let log = facts.jobs.get(*job)?;
             let brief = log.brief.as_ref()?;
             let (name, owner) = (brief.plan_name().to_owned(), facts.owner_of(*job, brief.owner()));
-            let status = live_status(facts, *job, (log, stream));
-            let dead = stream.state.dead_by_reason();
-            let parts = stream.state.windows.counted_by_part(&stream.plan);
-            let (close_latency, overdue) = (stream.rounds.took(), stream.rounds.overdue(facts.now));
             Some(StreamMetrics {
                 name,
                 job: *job,
                 owner,
-                status,
-                dead,
-                parts,
-                close_latency,
-                overdue,
+                status: live_status(facts, *job, (log, stream)),
+                dead: stream.state.dead_by_reason(),
+                parts: stream.state.windows.counted_by_part(&stream.plan),
+                close_latency: stream.rounds.took(),
+                overdue: stream.rounds.overdue(facts.now),
             })
         };
         known.filter_map(metrics).collect()

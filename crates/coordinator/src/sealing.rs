@@ -19,7 +19,7 @@ use cortado_protocol::stream::Seal;
 use cortado_protocol::{Coverage, Edge, JobId, frame};
 
 use super::events::Reads;
-use super::promises::Sealing;
+use super::promises::{SealPhase, Sealing};
 use super::reading;
 use super::state::State;
 use super::stream::{Step, Stream};
@@ -52,7 +52,7 @@ impl Stream {
             let number = promised.map_or(0, |ballot| ballot.number.saturating_add(1));
             Sealing::new(edge, out.fresh_id(), Ballot { number, by: self.edge })
         });
-        if sealing.proposed.is_none() && sealing.whole.is_some() {
+        if matches!(sealing.phase, SealPhase::Copying { .. }) {
             self.sealing = Some(sealing);
             return self.decide(facts, out, job, reads);
         }
@@ -70,45 +70,47 @@ impl Stream {
         sealing: &mut Sealing,
     ) -> Option<Next> {
         let edge = sealing.edge;
+        let proposed =
+            if let SealPhase::Proposing(seal) = &sealing.phase { Some(seal) } else { None };
         if !sealing.poll.is_enough(facts) {
             // Windows may be retired before all have answered. Then the seal also decides about batches that
             // they included.
             let (from, round) = (facts.ledger.floor(job, edge), sealing.round);
-            let proposal = Proposal { ballot: sealing.ballot, seal: sealing.proposed.clone() };
+            let proposal = Proposal { ballot: sealing.ballot, seal: proposed.cloned() };
             for to in sealing.poll.due(facts) {
                 let tail = frame::to_postcard(&proposal);
                 out.send_with(to, PeerMessage::Freeze { job, edge, from, round }, tail);
             }
             return None;
         }
-        if let Some(seal) = sealing.proposed.clone() {
+        if let Some(seal) = proposed.cloned() {
             tracing::info!(%job, ?edge, seal.end, void = seal.void.count(), "a publisher is sealed");
             return Some(self.record(job, &JobEntry::Seal { edge, seal }));
         }
-        let (mut whole, next) = (sealing.whole(self.slots), sealing.next(out.fresh_id()));
-        *sealing = match (sealing.accepted.take(), sealing.before.take()) {
-            (Some((_, seal)), _) => Sealing { proposed: Some(seal), ..next },
-            // A copy that was moved during the round may be in no answer. It has arrived since, and will be in
-            // the next round's answers: owners drop nothing.
-            (None, None) => Sealing { before: Some(whole), ..next },
-            (None, Some(before)) => {
-                whole.union(&before);
+        let mut whole = sealing.whole(self.slots);
+        let phase = match (&sealing.accepted, &sealing.phase) {
+            (Some((_, seal)), _) => SealPhase::Proposing(seal.clone()),
+            (None, SealPhase::ListingAgain(before)) => {
+                whole.union(before);
                 // Without its first batch, nothing of a statement counts.
                 if edge.is_old_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
                     whole = Coverage::default();
                 }
                 // The same holds for the commits that a recovery of the catalog has lost.
                 if edge.is_outbox() {
-                    let known = outbox::end(facts, job)
-                        .filter(|end| end.edge == edge)
-                        .map_or(0, |end| end.number);
+                    let end = outbox::end(facts, job).filter(|end| end.edge == edge);
+                    let known = end.map_or(0, |end| end.number);
                     let unknown = Coverage::range(known.max(self.state.read_of(edge)), NUMBERS);
                     let gap = unknown.minus(&whole).iter().next().unwrap_or(NUMBERS);
                     whole = whole.and(&Coverage::range(0, gap));
                 }
-                Sealing { whole: Some(whole), ..next }
+                SealPhase::Copying { whole, gathered: false, unknown: None }
             }
+            // A copy that was moved during the round may be in no answer. It has arrived since, and will be in
+            // the next round's answers: owners drop nothing.
+            (None, _) => SealPhase::ListingAgain(whole),
         };
+        sealing.go_on(out.fresh_id(), phase);
         None
     }
 
@@ -121,15 +123,15 @@ impl Stream {
         reads: &mut Reads,
     ) -> Option<Next> {
         let (state, sealing) = (&self.state, self.sealing.as_mut()?);
-        let (edge, whole) = (sealing.edge, sealing.whole.as_ref()?);
-        let doubtful = doubtful(state, edge);
+        let SealPhase::Copying { whole, gathered, unknown: before } = &mut sealing.phase else {
+            return None;
+        };
+        let (edge, doubtful) = (sealing.edge, doubtful(state, sealing.edge));
         let counts = doubtful.and(whole);
-        if !sealing.gathered {
-            let needs = vec![(edge, counts)];
-            sealing.gathered = true;
+        if !std::mem::replace(gathered, true) {
             let attempt = out.fresh_id();
             self.step = Step::Gather(attempt);
-            return Some(Next::Gather { job, attempt, needs });
+            return Some(Next::Gather { job, attempt, needs: vec![(edge, counts)] });
         }
         let unknown = self.committed.lacks_copies(state, edge, &counts);
         if !unknown.is_empty() {
@@ -137,19 +139,19 @@ impl Stream {
                 return None;
             }
             let left = unknown.count();
-            if sealing.unknown.is_some_and(|before| left >= before) {
+            if before.is_some_and(|before| left >= before) {
                 // A disk may be full, or an entry may have been lost on its way.
                 self.sealing = None;
                 self.resume_at = facts.now + super::RETRY_AFTER;
                 return None;
             }
-            sealing.unknown = Some(left);
+            *before = Some(left);
             self.committed.ask(facts, out, reads, (job, edge, &unknown));
             return None;
         }
         let end = counts.end().max(state.read_of(edge));
         let void = doubtful.and(&Coverage::range(0, end)).minus(whole);
-        *sealing = Sealing { proposed: Some(Seal { end, void }), ..sealing.next(out.fresh_id()) };
+        sealing.go_on(out.fresh_id(), SealPhase::Proposing(Seal { end, void }));
         None
     }
 

@@ -60,7 +60,7 @@ pub(crate) struct SlotRound {
     pub(crate) done: BTreeMap<Slot, Bytes>,
     /// Bytes of the chunks and of the complete outputs.
     pub(crate) bytes: usize,
-    pub(crate) total: u32,
+    total: u32,
     began: Option<Duration>,
     /// The time after which an unfinished worker is slow.
     slow_at: Option<Duration>,
@@ -74,17 +74,14 @@ pub(crate) struct SlotRound {
 impl SlotRound {
     /// A fold of windows of a stream; `wanted` goes with each request.
     pub(crate) fn windows(slots: SlotSet, wanted: Bytes) -> Self {
-        Self { wanted, ..Self::new(Work::Windows, slots) }
+        Self::new(Work::Windows, wanted, slots)
     }
 
     /// A fold for the views of a stream. Without a destination, its data is in the outputs.
     pub(crate) fn views(slots: SlotSet, request: &FoldRequest, to: Option<Destination>) -> Self {
         match to {
-            Some(to) => Self {
-                wanted: frame::to_postcard(&(request, to)),
-                ..Self::new(Work::Direct, slots)
-            },
-            None => Self { wanted: frame::to_postcard(request), ..Self::new(Work::Views, slots) },
+            Some(to) => Self::new(Work::Direct, frame::to_postcard(&(request, to)), slots),
+            None => Self::new(Work::Views, frame::to_postcard(request), slots),
         }
     }
 
@@ -96,16 +93,14 @@ impl SlotRound {
             BTreeMap::from_iter(requests.into_iter().filter_map(|(host, shards, request)| {
                 Some((shards.iter().next()?, (host, shards, frame::to_postcard(&request))))
             }));
-        let round = Self::new(Work::Shards, hosts.keys().copied().collect());
+        let round = Self::new(Work::Shards, Bytes::new(), hosts.keys().copied().collect());
         Self { hosts, ..round.exclusive(1) }
     }
 
     /// The first requests of a new round, for another node to send.
     pub(crate) fn assignment(&mut self, facts: &Facts, job: JobId) -> Assignment {
-        let workers = next_requests(facts, job, self)
-            .into_iter()
-            .map(|((_, node), slots)| (node, slots))
-            .collect();
+        let requests = self.next_requests(facts, job).into_iter();
+        let workers = requests.map(|((_, node), slots)| (node, slots)).collect();
         Assignment { work: self.work.clone(), wanted: self.wanted.clone(), workers }
     }
 
@@ -118,11 +113,8 @@ impl SlotRound {
         let due = |(node, slots)| {
             (out.fresh_id(), WorkRequest { node, slots, at: Duration::ZERO, backed_up: false })
         };
-        Self {
-            wanted,
-            asked: workers.into_iter().map(due).collect(),
-            ..Self::new(work, open).exclusive(open.len())
-        }
+        let asked = workers.into_iter().map(due).collect();
+        Self { asked, ..Self::new(work, wanted, open).exclusive(open.len()) }
     }
 
     /// Makes the work exclusive. A worker gets so many slots at a time.
@@ -149,8 +141,7 @@ impl SlotRound {
         batches: &Coverage,
         before_ms: Option<i64>,
     ) -> Self {
-        let wanted = frame::to_postcard_with_tail(&(edge, batches), &before_ms);
-        Self { wanted, ..Self::new(Work::Events, slots) }
+        Self::new(Work::Events, frame::to_postcard_with_tail(&(edge, batches), &before_ms), slots)
     }
 
     /// A check whether an owner of each slot has some batches of a stream, or can fetch them. It begins
@@ -160,8 +151,8 @@ impl SlotRound {
         Self { work: Work::Complete, turns, ..Self::events(slots, edge, batches) }
     }
 
-    fn new(work: Work, open: SlotSet) -> Self {
-        let (wanted, asked, turns, chunks, done, hosts) = Default::default();
+    fn new(work: Work, wanted: Bytes, open: SlotSet) -> Self {
+        let (asked, turns, chunks, done, hosts) = Default::default();
         let (bytes, began, slow_at, exclusive, is_broken) = Default::default();
         Self {
             work,
@@ -198,11 +189,8 @@ impl SlotRound {
     fn watch(&mut self, now: Duration) {
         let began = *self.began.get_or_insert(now);
         let patience = slow::patience(self.done.len() as u64, self.total.into(), now - began);
-        let least = if matches!(self.work, Work::Views | Work::Direct) {
-            VIEWS_PATIENCE
-        } else {
-            Duration::ZERO
-        };
+        let is_of_views = matches!(self.work, Work::Views | Work::Direct);
+        let least = if is_of_views { VIEWS_PATIENCE } else { Duration::ZERO };
         self.slow_at = self.slow_at.or(patience.map(|patience| began + patience.max(least)));
     }
 
@@ -244,13 +232,8 @@ impl SlotRound {
             received.iter().flatten().for_each(|chunk| whole.extend_from_slice(chunk));
             whole.freeze()
         };
-        // The chunks of other workers' outputs are not needed any more.
-        self.drop_chunks(|(_, other)| other == slot);
-        for asked in self.asked.values_mut() {
-            asked.slots = asked.slots.minus(SlotSet::one(slot));
-        }
-        self.asked.retain(|_, asked| !asked.slots.is_empty());
-        self.open = self.open.minus(SlotSet::one(slot));
+        // The other workers' outputs are not needed any more.
+        self.leave_out(SlotSet::one(slot));
         self.done.insert(slot, whole);
     }
 
@@ -273,7 +256,7 @@ impl SlotRound {
         !self.is_broken && !self.turns.exhausted(facts).is_empty()
     }
 
-    /// Takes these slots out of the round: they have no output.
+    /// Waits no longer for outputs of these slots.
     pub(crate) fn leave_out(&mut self, slots: SlotSet) {
         self.open = self.open.minus(slots);
         self.asked.values_mut().for_each(|asked| asked.slots = asked.slots.minus(slots));
@@ -300,25 +283,20 @@ impl SlotRound {
 
     fn drop_chunks(&mut self, which: impl Fn((u64, Slot)) -> bool) {
         let dropped = self.chunks.extract_if(.., |share, _| which(*share));
-        self.bytes -= dropped
-            .flat_map(|(_, chunks)| chunks)
-            .flatten()
-            .map(|chunk| chunk.len())
-            .sum::<usize>();
+        let chunks = dropped.flat_map(|(_, chunks)| chunks).flatten();
+        self.bytes -= chunks.map(|chunk| chunk.len()).sum::<usize>();
     }
 
     /// Sends each open slot that no worker has to one of its owners, beginning with the first, and
     /// repeats the requests that are due.
     pub(crate) fn ask(&mut self, facts: &Facts, out: &mut Outbox, job: JobId) {
-        self.is_broken |= self
-            .hosts
-            .iter()
-            .any(|(slot, (host, ..))| self.open.contains(*slot) && facts.members.is_lost(*host));
+        let mut open = self.hosts.iter().filter(|(slot, _)| self.open.contains(**slot));
+        self.is_broken |= open.any(|(_, (host, ..))| facts.members.is_lost(*host));
         if self.is_broken {
             return;
         }
         self.watch(facts.now);
-        for ((backed_up, node), share) in next_requests(facts, job, self) {
+        for ((backed_up, node), share) in self.next_requests(facts, job) {
             // At time zero, the request is due at once.
             let (attempt, at) = (out.fresh_id(), Duration::ZERO);
             self.asked.insert(attempt, WorkRequest { node, slots: share, at, backed_up });
@@ -335,44 +313,37 @@ impl SlotRound {
             out.send_with(asked.node, message, tail.clone());
         }
     }
-}
 
-/// The next requests: slots by node, and by whether the node is a backup of a slow worker.
-fn next_requests(
-    facts: &Facts,
-    job: JobId,
-    slots: &mut SlotRound,
-) -> BTreeMap<(bool, NodeId), SlotSet> {
-    if !slots.hosts.is_empty() {
-        return slots
-            .unasked()
-            .iter()
-            .map(|slot| ((false, slots.hosts[&slot].0), SlotSet::one(slot)))
-            .collect();
-    }
-    let placement = facts.placement(job);
-    let me = facts.config.node;
-    let owner = |slot, turn| placement.workers(slot).cycle().nth(turn).unwrap_or(me);
-    let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
-    for slot in slots.unasked().iter() {
-        wanted.entry((false, owner(slot, slots.turns.of(slot)))).or_default().insert(slot);
-    }
-    if let Some(most) = slots.exclusive {
-        wanted.retain(|(_, node), _| slots.asked.values().all(|asked| asked.node != *node));
-        wanted.values_mut().for_each(|share| *share = share.iter().take(most).collect());
-    }
-    for (slow, share) in slots.take_slow(facts.now) {
-        tracing::info!(%job, node = %slow, slots = share.len(), "slow: the next owners are asked too");
-        for slot in share.iter() {
-            let mut owners = placement.workers(slot);
-            let turn = owners.position(|owner| owner == slow).unwrap_or_default();
-            let next = owner(slot, turn + 1);
-            if next != slow {
-                wanted.entry((true, next)).or_default().insert(slot);
+    /// The next requests: slots by node, and by whether the node is a backup of a slow worker.
+    fn next_requests(&mut self, facts: &Facts, job: JobId) -> BTreeMap<(bool, NodeId), SlotSet> {
+        if !self.hosts.is_empty() {
+            let at_host = |slot| ((false, self.hosts[&slot].0), SlotSet::one(slot));
+            return self.unasked().iter().map(at_host).collect();
+        }
+        let placement = facts.placement(job);
+        let me = facts.config.node;
+        let owner = |slot, turn| placement.workers(slot).cycle().nth(turn).unwrap_or(me);
+        let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
+        for slot in self.unasked().iter() {
+            wanted.entry((false, owner(slot, self.turns.of(slot)))).or_default().insert(slot);
+        }
+        if let Some(most) = self.exclusive {
+            wanted.retain(|(_, node), _| self.asked.values().all(|asked| asked.node != *node));
+            wanted.values_mut().for_each(|share| *share = share.iter().take(most).collect());
+        }
+        for (slow, share) in self.take_slow(facts.now) {
+            tracing::info!(%job, node = %slow, slots = share.len(), "slow: the next owners are asked too");
+            for slot in share.iter() {
+                let mut owners = placement.workers(slot);
+                let turn = owners.position(|owner| owner == slow).unwrap_or_default();
+                let next = owner(slot, turn + 1);
+                if next != slow {
+                    wanted.entry((true, next)).or_default().insert(slot);
+                }
             }
         }
+        wanted
     }
-    wanted
 }
 
 #[cfg(test)]

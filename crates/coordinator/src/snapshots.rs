@@ -1,11 +1,9 @@
 //! Snapshots: answers the queries whose batches are folded.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-use bytes::Bytes;
-use cortado_core::coordinator::{Facts, Origin, Outbox, StreamLog};
-use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
+use cortado_core::coordinator::{Answer, Facts, Origin, Outbox, StreamLog};
+use cortado_protocol::client::{ClientError, ErrorKind};
 use cortado_protocol::gaps::LateGaps;
 use cortado_protocol::view::{Snapshot, ViewId, ViewStatus};
 use cortado_protocol::{JobId, NodeId};
@@ -15,6 +13,7 @@ use cortado_views::{Manifest, Pinned};
 use super::barrier::{Kind, Query, Scope};
 use super::state::State;
 use super::stream::Stream;
+use crate::errors::refuse;
 use crate::events::Reads;
 use crate::free_numbers;
 use crate::pinned_cuts::PinnedCut;
@@ -50,11 +49,7 @@ fn obstacle(
         return Some("the stream's coordinator has just begun");
     }
     if matches!(query.scope.kind, Kind::Search(..)) {
-        return Some(if query.attempt.is_some() {
-            "the ids are being looked up"
-        } else {
-            UNCOUNTED
-        });
+        return Some(query.attempt.as_ref().map_or(UNCOUNTED, |_| "the ids are being looked up"));
     }
     let is_whole = |cut: &Cut| cut.reaches(&held.ends) && !state.is_torn(cut);
     if !manifest.map_or_else(|| is_whole(&state.cut()), |manifest| is_whole(&manifest.cut)) {
@@ -111,21 +106,14 @@ impl Stream {
         let overdue = self.queries.take(|query| query.is_overdue(facts.now));
         for query in overdue {
             let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
-            let why = for_all.as_deref().or(failure.as_deref()).or(obstacle(
-                facts,
-                &self.state,
-                self.state.manifest(),
-                &self.plan,
-                log,
-                &query,
-            ));
+            let own = obstacle(facts, &self.state, self.state.manifest(), &self.plan, log, &query);
+            let why = for_all.as_deref().or(failure.as_deref()).or(own);
             let mut message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
             let silent = self.queries.silent();
             if query.needs().is_none() && !silent.is_empty() {
                 message += &format!(" (no answer from {})", NodeId::join(&silent, ", "));
             }
-            let refusal = ClientResponse::error(ErrorKind::Unavailable, message);
-            out.answer(query.origin, refusal, Bytes::new());
+            refuse(out, query.origin, ErrorKind::Unavailable, &message);
             self.queries.keep(query, &read);
         }
         self.queries.go_on(facts, out, job, &read);
@@ -146,11 +134,11 @@ impl Stream {
             .take(|query| obstacle(facts, &self.state, manifest, &self.plan, log, query).is_none());
         for alike in ready.chunk_by(|a, b| a.scope.times == b.scope.times) {
             let is_wanted = |view| alike.iter().any(|query| query.scope.views.contains(&view));
-            if let Some(pinned) = self.snapshot_of(manifest, log, &alike[0].scope.times, is_wanted)
-            {
+            if let Some(pinned) = self.snapshot(manifest, log, &alike[0].scope.times, &is_wanted) {
                 let origins: Vec<_> = alike.iter().map(|query| query.origin).collect();
                 let is_pinned = alike.iter().any(|query| matches!(query.scope.kind, Kind::Pin(_)));
-                let pin = is_pinned.then(|| self.cut_of(manifest, &pinned));
+                let pin = is_pinned
+                    .then(|| PinnedCut::of(&pinned, manifest, self.state.checkpoint_ballot()));
                 let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
                 let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
                 pin.into_iter().for_each(|pin| self.pinned_cuts.keep(facts.now, id, pin));
@@ -166,7 +154,7 @@ impl Stream {
         (origin, job): (Origin, JobId),
         id: u64,
         scope: Scope,
-    ) -> Result<(), ClientError> {
+    ) -> Result<Answer, ClientError> {
         if !matches!(scope.kind, Kind::Coverage(..)) {
             facts.check_nothing_lost()?;
             self.pace.queried(facts.now);
@@ -175,23 +163,7 @@ impl Stream {
             return Err(ClientError::unavailable("many queries wait: try again"));
         }
         self.queries.go_on(facts, out, job, &self.state.cut());
-        Ok(())
-    }
-
-    /// What [`Stream::narrow`] needs of a snapshot that was just taken.
-    fn cut_of(
-        &self,
-        manifest: Option<&Manifest>,
-        Pinned { snapshot, cut, .. }: &Pinned,
-    ) -> PinnedCut {
-        let panes = manifest.into_iter().flat_map(|manifest| &manifest.panes);
-        let counted = panes.map(|(start, pane)| (*start, pane.counted.unsigned_abs())).collect();
-        PinnedCut {
-            cut: cut.clone(),
-            checkpoint: self.state.checkpoint_ballot(),
-            from_ms: snapshot.from_ms,
-            counted,
-        }
+        Ok(Answer::Later)
     }
 
     /// The events of some times at the cut of a pinned snapshot.
@@ -232,41 +204,25 @@ impl Stream {
         let times = kept_panes(&self.plan, times, from_ms);
         let kept = self.state.kept_batches(&self.plan, &times, cut);
         Snapshot {
-            id: 0,
             cut: cut.hash_text(),
             batches: cut.batches(),
             kept: self.state.mark_mixed_keys(log, &self.plan, kept, false),
             from_ms,
-            counted: 0,
             times,
             schema_set: log.newest_set().unwrap_or(0),
-            ended: false,
-            views: Vec::new(),
             late: self.state.late_times(&self.plan),
-            unknown: BTreeMap::new(),
-            failed: BTreeMap::new(),
-            conflicts: LateGaps::default(),
             epochs: self.state.epochs().clone(),
-            outbox: None,
+            ..Snapshot::default()
         }
     }
 
-    /// The stream as it is folded, with the events of some times and with some of its views.
+    /// The stream as a manifest has folded it, with the events of some times and with some of its views.
     pub(super) fn snapshot(
-        &self,
-        log: &StreamLog,
-        times: &Range<i64>,
-        is_wanted: impl Fn(ViewId) -> bool,
-    ) -> Option<Pinned> {
-        self.snapshot_of(self.state.manifest(), log, times, is_wanted)
-    }
-
-    fn snapshot_of(
         &self,
         manifest: Option<&Manifest>,
         log: &StreamLog,
         times: &Range<i64>,
-        is_wanted: impl Fn(ViewId) -> bool,
+        is_wanted: &dyn Fn(ViewId) -> bool,
     ) -> Option<Pinned> {
         if !self.plan.has_columns() {
             let retired =
@@ -277,12 +233,7 @@ impl Stream {
             let cut = self.state.cut();
             let events = self.events_snapshot(log, &cut, times, from_ms);
             let snapshot = Snapshot { counted: self.state.index.valid_in(&events.times), ..events };
-            return Some(Pinned {
-                snapshot,
-                cut,
-                views: BTreeMap::new(),
-                unmatched: BTreeMap::new(),
-            });
+            return Some(Pinned { snapshot, cut, ..Pinned::default() });
         }
         let manifest @ Manifest { cut, trees, panes, .. } = manifest?;
         let from_ms = manifest
@@ -305,6 +256,6 @@ impl Stream {
         };
         let views = trees.keys().copied().filter(|view| is_wanted(*view));
         let views = views.filter_map(|view| Some((view, manifest.readable(view)?))).collect();
-        Some(Pinned { snapshot, cut: cut.clone(), views, unmatched: BTreeMap::new() })
+        Some(Pinned { snapshot, cut: cut.clone(), views, ..Pinned::default() })
     }
 }

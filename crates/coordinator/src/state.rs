@@ -32,7 +32,7 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::stream::{Cursor, EventCounts, LateTimes, Publisher, Seal};
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge};
-use cortado_stream::{Checkpoint, Cut, Fence, StreamPlan, WindowKey};
+use cortado_stream::{Checkpoint, Cut, Fence, StreamPlan, Webhook, WindowKey};
 use cortado_views::StatementCounts;
 
 use index::{Window, WindowIndex};
@@ -131,6 +131,14 @@ pub(super) struct State {
     until_ms: i64,
     /// Window rows published.
     pub(super) rows: u64,
+}
+
+/// The webhooks of a stream's plan, and then those of its views.
+pub(super) fn webhooks<'w>(
+    log: &'w StreamLog,
+    plan: &'w StreamPlan,
+) -> impl Iterator<Item = &'w Webhook> {
+    plan.webhooks().iter().chain(log.views.current().filter_map(|view| view.webhook.as_ref()))
 }
 
 impl State {

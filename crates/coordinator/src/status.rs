@@ -109,10 +109,8 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
     };
     let (open_windows, closed_windows) = stream.state.window_counts(&stream.plan);
     StreamStatus {
-        coordinator: None,
         schema_set: log.stream().newest_set(),
         stopping: log.stream().stopping,
-        ended: false,
         publishers: publishers.iter().map(describe).collect(),
         watermark_ms: stream.state.watermark(log.stream(), &stream.plan, facts.now),
         events: stream.state.counts(),
@@ -124,9 +122,7 @@ fn status_of(facts: &Facts, job: JobId, (log, stream): (&JobLog, &Stream)) -> St
         generation: facts.retention.generation(job),
         kept_bytes: stream.plan.retention_ms().map_or(0, |_| stream.state.kept_bytes()),
         webhooks: stream.deliveries.status(),
-        waits_for: None,
-        stall: None,
-        lateness: None,
+        ..StreamStatus::default()
     }
 }
 
@@ -192,6 +188,7 @@ fn waits_for(
     (log, stream): (&JobLog, &Stream),
     status: &StreamStatus,
 ) -> Option<String> {
+    let wait = |what: &str| Wait::For(what).to_string();
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason.to_string());
     }
@@ -199,7 +196,7 @@ fn waits_for(
         return Some(held.why.clone());
     }
     if log.stream().schemas.is_empty() {
-        return Some(Wait::For("a schema set: cortado events reload").to_string());
+        return Some(wait("a schema set: cortado events reload"));
     }
     if let Some(trouble) = &stream.trouble {
         return Some(format!("a round could not be published: {trouble}"));
@@ -213,15 +210,11 @@ fn waits_for(
     }
     let named = |publisher: &PublisherStatus| publisher.publisher.name.clone();
     if stream.may_miss_retirement(facts) {
-        return Some(
-            "publishes nothing while a refill waits for absent members: see `cortado nodes`"
-                .to_owned(),
-        );
+        let why = "publishes nothing while a refill waits for absent members: see `cortado nodes`";
+        return Some(why.to_owned());
     }
     if stream.comparison.lacks_witnesses(facts) {
-        return Some(
-            Wait::For("members that compare their copies: see `cortado nodes`").to_string(),
-        );
+        return Some(wait("members that compare their copies: see `cortado nodes`"));
     }
     // A publisher that is not silent still sends what is missing.
     let has_gap = |source: &&PublisherStatus| {
@@ -229,29 +222,26 @@ fn waits_for(
     };
     let gaps = status.publishers.iter().filter(has_gap);
     if let Some(gaps) = names(gaps.map(named)) {
-        return Some(
-            Wait::For(&format!(
-                "missing batches of {gaps}: start it again under its name, with the same options"
-            ))
-            .to_string(),
-        );
+        return Some(wait(&format!(
+            "missing batches of {gaps}: start it again under its name, with the same options"
+        )));
     }
     let few = |publisher: &&PublisherStatus| {
         stream.committed.is_overdue(publisher.publisher.edge()) && !publisher.ended
     };
     if let Some(few) = names(status.publishers.iter().filter(few).map(named)) {
-        return Some(Wait::For(&format!("batches of {few} to be on enough disks")).to_string());
+        return Some(wait(&format!("batches of {few} to be on enough disks")));
     }
-    if log.stream().stopping {
-        let open = status.publishers.iter().filter(|publisher| !publisher.ended);
-        if let Some(open) = names(open.map(named)) {
-            return Some(format!("is to end, and waits for the publishers {open}"));
-        }
+    let open = status.publishers.iter().filter(|publisher| !publisher.ended);
+    if log.stream().stopping
+        && let Some(open) = names(open.map(named))
+    {
+        return Some(format!("is to end, and waits for the publishers {open}"));
     }
     let waiting = status.webhooks.iter().find(|hook| hook.waiting > 0);
     if let Some(hook) = waiting.filter(|_| log.stream().stopping) {
         let (rows, webhook) = (hook.waiting, &hook.webhook);
-        let why = hook.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
+        let why = hook.error.as_ref().map_or_default(|error| format!(" ({error})"));
         return Some(format!("is to end, and delivers {rows} rows to {webhook}{why}"));
     }
     if log.stream().stopping && facts.misses_too_many() {
@@ -268,21 +258,13 @@ fn waits_for(
     if waits && facts.passed_ms().is_none() {
         return Some("keeps what is older than its time of retention until the clocks of most nodes agree: set them right".to_owned());
     }
-    let for_slots =
-        |round: &SlotRound| Wait::For(&format!("{} slots", round.open.len())).to_string();
+    let for_slots = |round: &SlotRound| wait(&format!("{} slots", round.open.len()));
     match &stream.step {
         Step::Fold { slots, .. } => Some(for_slots(slots)),
         Step::Write { .. } | Step::Record { .. } | Step::Store { .. } => {
             Some("writes what it publishes to the replicas".to_owned())
         }
-        Step::Idle
-        | Step::Read
-        | Step::Gather(_)
-        | Step::Ask(_)
-        | Step::Publish
-        | Step::Close { .. } => {
-            stream.next_fold().filter(|next| !next.is_ready()).map(|next| for_slots(&next.round))
-        }
+        _ => stream.next_fold().filter(|next| !next.is_ready()).map(|next| for_slots(&next.round)),
     }
 }
 

@@ -1,5 +1,6 @@
 //! What a coordinator knows of one stream, and its current step.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use cortado_core::coordinator::{Facts, Outbox, Purpose, StreamTask};
 use cortado_core::task::Task;
 use cortado_protocol::entry::Entry;
 use cortado_protocol::stream::StallCause;
-use cortado_protocol::{Edge, JobId, SlotSet};
+use cortado_protocol::{Edge, JobId, NodeId, SlotSet};
 use cortado_stream::{LateEvents, OutputBatch, StreamPlan};
 use tracing::Span;
 
@@ -19,7 +20,6 @@ use super::committed::Committed;
 use super::comparison::Comparison;
 use super::crashes::Crashes;
 use super::deliveries::Deliveries;
-use super::ending::Ending;
 use super::gate::Gate;
 use super::gathering::Gathering;
 use super::new_views::NewViews;
@@ -87,11 +87,13 @@ pub(super) struct Stream {
     /// Whether it takes events.
     pub(super) gate: Gate,
     pub(super) crashes: Crashes,
-    pub(super) ending: Ending,
+    /// Whether a quorum has sent its entries of the job log for the end, since the members last changed.
+    pub(super) has_asked_members: bool,
+    /// Whether the batch that ends the stream is durable.
+    pub(super) has_marked_end: bool,
     pub(super) vacuums: Vacuums,
     /// When the need for a compaction is looked at next.
     pub(super) compact_at: Duration,
-
     /// The views that are being created or replaced.
     pub(super) new_views: NewViews,
     /// The deliveries to webhooks.
@@ -147,8 +149,8 @@ pub(super) enum Step {
     /// Gaps are being closed, under this attempt number.
     Gather(u64),
     /// All members are asked for entries of the job log that are missing here, under this attempt
-    /// number.
-    Ask(u64),
+    /// number. These have sent all that they have.
+    Ask(u64, BTreeSet<NodeId>),
     /// Slots fold.
     Fold {
         slots: Box<SlotRound>,
@@ -244,13 +246,13 @@ impl Stream {
             pace: Pace::default(),
             hosts: ShardHosts::default(),
             set: None,
-
             deliveries: Deliveries::default(),
             gathering: Gathering::new(now),
             rounds: RoundPacer::default(),
             gate: Gate::default(),
             crashes: Crashes::default(),
-            ending: Ending::default(),
+            has_asked_members: false,
+            has_marked_end: false,
             vacuums: Vacuums::default(),
             new_views: NewViews::default(),
             refusals: Refusals::default(),
@@ -285,12 +287,8 @@ impl Stream {
             let of_fold = live.next_fold.iter_mut().map(|next| &mut next.round);
             of_fold.chain(live.background.iter_mut().map(|task| &mut task.round))
         });
-        let packing = self
-            .state
-            .compacting
-            .as_mut()
-            .and_then(|compacting| compacting.step.as_mut()?.round.as_mut());
-        of_step.into_iter().chain(of_views).chain(packing)
+        let packing = self.state.compacting.iter_mut().flat_map(|compacting| &mut compacting.step);
+        of_step.into_iter().chain(of_views).chain(packing.flat_map(|step| &mut step.round))
     }
 
     /// The edge and the first number of the round that is not on enough disks yet.

@@ -465,7 +465,7 @@ fn a_stream_ends_only_after_all_members_were_asked_for_other_publishers() {
     // A member that comes after the question was not asked.
     let next = bench.streams.after_change(&bench.facts, &mut bench.out, bench.job);
     assert!(matches!(next, Next::Nothing));
-    assert!(!bench.streams.all[&bench.job].ending.has_asked);
+    assert!(!bench.streams.all[&bench.job].has_asked_members);
 }
 
 /// The members are asked for entries of the job log, and answer that they have no others.

@@ -18,20 +18,16 @@ impl Stream {
         log: &StreamLog,
         view: ViewId,
     ) -> Result<Vec<FailedEvents>, ClientError> {
-        let is_whole =
-            self.state.manifest().is_some_and(|manifest| manifest.tainted(view).is_some());
-        match is_whole {
-            true => Ok(self.known_unmatched(log, view).collect()),
-            false => Err(ClientError::unavailable("the view's events are being counted again")),
+        if self.state.manifest().and_then(|manifest| manifest.tainted(view)).is_none() {
+            return Err(ClientError::unavailable("the view's events are being counted again"));
         }
+        Ok(self.known_unmatched(log, view).collect())
     }
 
     /// Those of all views that have any.
     pub(super) fn all_unmatched(&self, log: &StreamLog) -> BTreeMap<ViewId, Vec<FailedEvents>> {
-        let all = log
-            .views
-            .current()
-            .map(|view| (view.id, Vec::from_iter(self.known_unmatched(log, view.id))));
+        let views = log.views.current().map(|view| view.id);
+        let all = views.map(|view| (view, Vec::from_iter(self.known_unmatched(log, view))));
         all.filter(|(_, events)| !events.is_empty()).collect()
     }
 

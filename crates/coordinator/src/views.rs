@@ -66,22 +66,20 @@ impl Stream {
         job: JobId,
         work: impl FnOnce(&mut Maintenance<'_>) -> Result<T, ViewsError>,
     ) -> Option<T> {
-        let done = self.state.take_views(self.hosts.wanted(facts, job)).transpose()?.and_then(
-            |mut live| {
-                live.edge = Some(self.edge);
-                let log = facts.jobs[job].stream();
-                let done =
-                    work(&mut Maintenance { facts, job, log, stream: self, live: &mut live })?;
-                self.state.views.live = Some(live);
-                Ok(done)
-            },
-        );
-        done.inspect_err(|error| {
+        let live = self.state.take_views(self.hosts.wanted(facts, job)).transpose()?;
+        let done = live.and_then(|mut live| {
+            live.edge = Some(self.edge);
+            let log = facts.jobs[job].stream();
+            let done = work(&mut Maintenance { facts, job, log, stream: self, live: &mut live })?;
+            self.state.views.live = Some(live);
+            Ok(done)
+        });
+        if let Err(error) = &done {
             let why = &error.to_string();
             tracing::error!(%job, why, "the views are not those of their batches");
             self.start_over(facts.now, job, why);
-        })
-        .ok()
+        }
+        done.ok()
     }
 
     /// Begins the next step of the views, if there is one; returns whether it does.
@@ -204,7 +202,7 @@ impl Maintenance<'_> {
         }
         self.install()?;
         if self.live.manifest.resharding == Resharding::Finishing {
-            return Ok(self.merge(out, |merge| merge.resharding.is_some()));
+            return Ok(self.merge(out, &|merge| merge.resharding.is_some()));
         }
         self.sweep_repaired();
         self.plan_folds(out)?;
@@ -214,7 +212,7 @@ impl Maintenance<'_> {
             return Ok(self.save(out));
         }
         self.plan_merges(false);
-        self.merge(out, |merge| !merge.is_logged);
+        self.merge(out, &|merge| !merge.is_logged);
         self.sweep(out);
         step(self, out)
     }
@@ -223,7 +221,14 @@ impl Maintenance<'_> {
         for _ in TURNS {
             let turn = TURNS[self.live.turn];
             self.live.turn = (self.live.turn + 1) % TURNS.len();
-            if self.take_turn(turn, out)? {
+            let has_begun = match turn {
+                Turn::Fold => self.fold(out)?,
+                Turn::Refold => self.refold(out),
+                Turn::Publish => self.publish(out)?,
+                Turn::Merge => self.compact(out),
+                Turn::CatchUp => self.catch_up(out),
+            };
+            if has_begun {
                 return Ok(true);
             }
         }
@@ -238,17 +243,6 @@ impl Maintenance<'_> {
             self.stream.advanced_at = self.facts.now;
         }
         Ok(false)
-    }
-
-    /// Begins a step if the turn has work; returns whether it does.
-    fn take_turn(&mut self, turn: Turn, out: &mut Outbox) -> Result<bool, ViewsError> {
-        Ok(match turn {
-            Turn::Fold => self.fold(out)?,
-            Turn::Refold => self.refold(out),
-            Turn::Publish => self.publish(out)?,
-            Turn::Merge => self.compact(out),
-            Turn::CatchUp => self.catch_up(out),
-        })
     }
 
     /// Begins to compile the views that are new here; returns whether there are any.
@@ -275,12 +269,8 @@ impl Maintenance<'_> {
         }
         let had_shards = manifest.shards > 0;
         let first_key = |view| query(log, view).map_or(FirstKey::Absent, View::first_key);
-        manifest.reshard(
-            self.stream.slots.len() as u8,
-            first_key,
-            &self.stream.plan,
-            state.until_ms(),
-        );
+        let shards = self.stream.slots.len() as u8;
+        manifest.reshard(shards, first_key, &self.stream.plan, state.until_ms());
         // The merges that the stream's compaction counts on have given way.
         state.compacting.take_if(|_| !had_shards);
         if !had_shards && manifest.shards > 0 && manifest.live_runs().next().is_some() {
@@ -293,11 +283,9 @@ impl Maintenance<'_> {
     /// Drops the background tasks that have failed, and those whose merge or sweep is given up.
     fn drop_dead_tasks(&mut self) {
         let Live { background, manifest, backoff, .. } = &mut *self.live;
-        background.retain(|task| {
-            manifest.trees.get(&task.view).is_some_and(|tree| match task.is_sweep {
-                true => tree.sweep.as_ref().is_some_and(|sweep| sweep.id() == task.id),
-                false => tree.compactions.iter().any(|merge| merge.id() == task.id),
-            })
+        background.retain(|task| match task.is_sweep {
+            true => manifest.sweep(task.view, task.id).is_some(),
+            false => manifest.merge(task.view, task.id).is_some(),
         });
         if background.extract_if(.., |task| task.round.is_broken).count() > 0 {
             backoff.fail(self.facts.now);
@@ -318,12 +306,9 @@ impl Maintenance<'_> {
     /// A round in which the hosts of some shards work on their shares.
     fn at_hosts(&self, shards: SlotSet, work: impl Fn(SlotSet) -> ShardWork) -> SlotRound {
         let coordinator = self.facts.config.node;
-        let shares = self.live.hosts.sharing(shards);
-        SlotRound::at_hosts(
-            shares.map(|(host, share)| {
-                (host, share, ShardRequest { coordinator, work: work(share) })
-            }),
-        )
+        let request =
+            |(host, share)| (host, share, ShardRequest { coordinator, work: work(share) });
+        SlotRound::at_hosts(self.live.hosts.sharing(shards).map(request))
     }
 
     /// The hosts of some shards are about to keep something under a name.

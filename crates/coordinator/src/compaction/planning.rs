@@ -80,12 +80,8 @@ impl Planner<'_> {
     fn is_ready(&self, vacuumed: Option<&Cut>) -> bool {
         let state = &self.stream.state;
         // A second count needs the values of deleted events until the rows without them are published.
-        let deleting = state
-            .views
-            .live
-            .iter()
-            .flat_map(|live| live.deleting.edges())
-            .filter(|(edge, _)| edge.is_outbox());
+        let deleting = state.views.live.iter().flat_map(|live| live.deleting.edges());
+        let deleting = deleting.filter(|(edge, _)| edge.is_outbox());
         let corrections = self.cut.edges().filter(|(edge, _)| edge.is_correction()).chain(deleting);
         let needed = Cut::from_iter(corrections.chain(vacuumed.into_iter().flat_map(Cut::edges)));
         let has_letters = vacuumed.is_some() && (state.has_letters() || state.has_late());
@@ -124,13 +120,9 @@ impl Planner<'_> {
         let (most, batches) =
             (memory.stream_tail(), self.above_floors(self.ends(false).into_iter()));
         let promised = Some(self.facts.retention.generation(self.job));
-        let ended = state
-            .sources
-            .iter()
-            .filter(|(edge, source)| {
-                source.ended && !edge.is_outbox() && edge.generation() >= promised
-            })
-            .count() as u64;
+        let ended = state.sources.iter().filter(|(edge, source)| {
+            source.ended && !edge.is_outbox() && edge.generation() >= promised
+        });
         let is_quiet = self.is_quiet();
         let is_crowded = self.facts.ledger.bytes().0 > memory.index / 2;
         let share = if is_quiet || is_crowded { 32 } else { 1 };
@@ -138,7 +130,7 @@ impl Planner<'_> {
             || batches > 0 && state.tail_bytes() >= 4 * memory.stream_part() / share.min(16);
         is_long
             || state.epochs().kept_ms() < state.epochs().since_ms
-            || ended >= (most / 64).max(8)
+            || ended.count() as u64 >= (most / 64).max(8)
             || self.has_many_outputs()
             || is_quiet && !self.outdated_parts(false).is_empty()
     }

@@ -11,7 +11,8 @@ use cortado_protocol::peer::{PeerMessage, ShardMessage};
 use cortado_protocol::{Edge, JobId, frame};
 use serde::{Deserialize, Serialize};
 
-use super::{Read, Reads, RequestKind, refuse};
+use super::{Read, Reads, RequestKind};
+use crate::errors::refuse;
 use crate::slot_round::{Assignment, SlotRound};
 
 #[derive(Serialize, Deserialize)]
@@ -36,11 +37,8 @@ impl Reads {
         }
         let Read { job, edge, mut slots, wanted, .. } = read;
         let referral = Referral { edge, wanted, assignment: slots.assignment(facts, job) };
-        out.send_with(
-            node,
-            PeerMessage::Shards(job, ShardMessage::Refer(id)),
-            frame::to_postcard(&referral),
-        );
+        let tail = frame::to_postcard(&referral);
+        out.send_with(node, PeerMessage::Shards(job, ShardMessage::Refer(id)), tail);
         None
     }
 

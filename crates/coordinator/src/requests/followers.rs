@@ -1,7 +1,6 @@
 //! Gives a new follower of a view the rows whose publications are retired: see [`Baseline`]. One task reads the
 //! checkpoint, which names the segments that the hosts of the shards then read.
 
-use bytes::Bytes;
 use cortado_core::coordinator::{
     Answer, Facts, Follower, Origin, Outbox, Purpose, ShardRequest, ShardWork, ViewTask,
 };
@@ -13,6 +12,7 @@ use cortado_views::Baseline;
 use super::answer::now;
 use super::views::run;
 use crate::Streams;
+use crate::errors::refuse;
 
 /// Begins to read the baseline of an output. Returns `None` unless it is a view of which rows may be retired, and the
 /// reader has not begun with the published rows.
@@ -60,19 +60,12 @@ impl Streams {
                 if let Some(stream) = self.all.get_mut(&job) {
                     stream.baseline_readers.note(facts.now, stream.state.checkpoint_ballot());
                 }
-                let (coordinator, work) = (
-                    facts.config.node,
-                    ShardWork::Baseline(view, shard, Box::new(baseline), after),
-                );
+                let coordinator = facts.config.node;
+                let work = ShardWork::Baseline(view, shard, Box::new(baseline), after);
                 let host =
                     self.hosts_of(facts, job).of(shard).map_or(coordinator, |(host, _)| host);
-                self.pages.ask(
-                    facts,
-                    out,
-                    (origin, job),
-                    None,
-                    (host, SlotSet::one(shard), ShardRequest { coordinator, work }),
-                );
+                let request = (host, SlotSet::one(shard), ShardRequest { coordinator, work });
+                self.pages.ask(facts, out, (origin, job), None, request);
             }
             (Some(_), None) => {
                 after.join(&kept_from);
@@ -80,10 +73,7 @@ impl Streams {
                 let no_rows = frame::to_postcard(&Vec::<Row>::new());
                 out.answer(origin, ClientResponse::Stream(response), no_rows);
             }
-            (None, _) => {
-                let dropped = ClientResponse::error(ErrorKind::NotFound, "the view was dropped");
-                out.answer(origin, dropped, Bytes::new());
-            }
+            (None, _) => refuse(out, origin, ErrorKind::NotFound, "the view was dropped"),
         }
     }
 }

@@ -75,7 +75,7 @@ impl Listing<'_> {
             && self.has_outputs(stream)
             && stream.state.checkpoint_ballot() == floors.map(|floors| floors.before_ms)
             && !stream.state.is_torn(&cut)
-            && !stream.ending.is_marked
+            && !stream.has_marked_end
             && log.seals.iter().all(|(edge, seal)| cut.of(*edge) >= seal.end)
             && cut.edges().all(|(edge, end)| end == 0 || log.publishers.contains_key(&edge))
             && stream.missing_of_views(facts, job).iter().all(|(edge, _)| *edge != Edge::JOB);

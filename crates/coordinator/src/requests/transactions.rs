@@ -39,9 +39,9 @@ impl Streams {
                 return Ok(Answer::Later);
             }
             OutboxRequest::Pause { query } => {
-                outbox::end(facts, job)
-                    .into_iter()
-                    .for_each(|end| stream.pinned_cuts.pause(facts.now, query, end));
+                if let Some(end) = outbox::end(facts, job) {
+                    stream.pinned_cuts.pause(facts.now, query, end);
+                }
                 return Ok(now(ClientResponse::Accepted));
             }
             OutboxRequest::KeepViews { holder, is_over } => {
@@ -72,7 +72,7 @@ impl Streams {
                 (query, Scope { kind: Kind::Search(probes, end), ..Scope::default() })
             }
         };
-        stream.begin_query(facts, out, (origin, job), query, scope).map(|()| Answer::Later)
+        stream.begin_query(facts, out, (origin, job), query, scope)
     }
 }
 

@@ -121,14 +121,12 @@ impl Streams {
             ViewRequest::Snapshot { query, mut views, times } => {
                 views.truncate(VIEWS);
                 let scope = Scope { views, times, ..Scope::default() };
-                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
-                Answer::Later
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?
             }
             ViewRequest::SnapshotForKeys { query, mut views } => {
                 views.truncate(VIEWS);
                 let scope = Scope { views, kind: Kind::Keys, ..Scope::default() };
-                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?;
-                Answer::Later
+                self.running(log, job)?.begin_query(facts, out, (origin, job), query, scope)?
             }
             ViewRequest::Create(spec) => {
                 once_planned(create(facts, out, job, self.with_columns(log, job)?, spec))
@@ -200,13 +198,8 @@ impl Streams {
             let start = view.bookmark(&range, &page.from)?;
             let (host, own) = pin.hosts.of(start.shard)?;
             let shards = own.and(start.shards());
-            let wanted = PageWanted {
-                view: view.within(&range, shards),
-                range,
-                start,
-                is_filtered,
-                columns,
-            };
+            let view = view.within(&range, shards);
+            let wanted = PageWanted { view, range, start, is_filtered, columns };
             let work = ShardWork::Page(page.view, Box::new(wanted));
             let request = ShardRequest { coordinator: pin.coordinator, work };
             Some((page.snapshot, (host, shards, request)))
@@ -234,8 +227,7 @@ impl Streams {
         }
         let shards = shards.minus(SlotSet::META);
         let at_host = |hosts: &Hosts| {
-            let share = hosts.sharing(shards).find(|(node, _)| *node == host);
-            share.map(|(_, share)| share).unwrap_or_default()
+            hosts.sharing(shards).find(|(node, _)| *node == host).map_or_default(|(_, share)| share)
         };
         // Several reads may fail at one host.
         let unmoved = at_host(self.shard_hosts(job).wanted(facts, job));
@@ -277,18 +269,16 @@ impl Streams {
                 ClientResponse::error(ErrorKind::BadInput, why)
             }
             (Some(end), ViewRequest::List) => response(ViewResponse::Views(end.snapshot.views)),
-            (Some(mut end), ViewRequest::Unmatched(view)) => facts.jobs.get(job).map_or_else(
-                || ClientResponse::Error(no_view()),
-                |log| {
-                    let events = end.unmatched.remove(view).into_iter().flatten();
-                    let events =
-                        events.map(|events| unmatched::marked(log.stream(), *view, events));
-                    response(ViewResponse::Unmatched(events.collect()))
-                },
-            ),
+            (Some(mut end), ViewRequest::Unmatched(view))
+                if let Some(log) = facts.jobs.get(job) =>
+            {
+                let events = end.unmatched.remove(view).into_iter().flatten();
+                let events = events.map(|events| unmatched::marked(log.stream(), *view, events));
+                response(ViewResponse::Unmatched(events.collect()))
+            }
+            (Some(_), ViewRequest::Unmatched(_)) => ClientResponse::Error(no_view()),
             (Some(mut end), _) => {
                 end.snapshot.ended = true;
-
                 let hosts = self.hosts_of(facts, job);
                 self.pins.answer(facts, out, job, *end, hosts, &[origin]);
                 return;
@@ -341,10 +331,8 @@ fn create(
             return Err(is_to_end().into());
         }
         None if all().count() >= VIEWS => {
-            return Err(ClientError::bad_input(format!(
-                "a stream has at most {VIEWS} views: drop one"
-            ))
-            .into());
+            let message = format!("a stream has at most {VIEWS} views: drop one");
+            return Err(ClientError::bad_input(message).into());
         }
         None => names::check_share(facts, job)?,
     }

@@ -109,7 +109,7 @@ impl State {
             (next.has_corrections, next.schema_set) = (self.has_corrections(), self.newest_set());
         }
         next.digests.retain(|edge, _| self.sources.get(edge).is_some_and(|source| !source.ended));
-        let hooks = Vec::from_iter(self.delivered_to_webhooks(log, plan));
+        let hooks = self.delivered_to_webhooks(log, plan);
         let kept_ms = kept_ms(plan, before_ms, epochs);
         next.remove(|_, part| match &part.holds {
             // A new coordinator reads the rounds of windows from their floor on.

@@ -27,10 +27,8 @@ impl State {
         let patience =
             Duration::from_millis(plan.seal_ms().max(plan.idle_ms()).unsigned_abs()) * SEALS;
         let (mut names, mut longest) = (BTreeSet::new(), Duration::ZERO);
-        for publisher in self
-            .publishers(log)
-            .filter(|publisher| publisher.backfill && !publisher.edge().is_outbox())
-        {
+        let backfills = self.publishers(log).filter(|publisher| publisher.backfill);
+        for publisher in backfills.filter(|publisher| !publisher.edge().is_outbox()) {
             let heard_at =
                 self.sources.get(&publisher.edge()).map_or(now, |source| source.heard_at);
             let left = (heard_at + patience).saturating_sub(now);
@@ -39,12 +37,8 @@ impl State {
                 longest = longest.max(left);
             }
         }
-        let left_ms = longest.as_millis() as u64;
-        (!names.is_empty()).then(|| RetirementHold {
-            publishers: Vec::from_iter(names),
-            left_ms,
-            views: Vec::new(),
-        })
+        let (publishers, left_ms) = (Vec::from_iter(names), longest.as_millis() as u64);
+        (!publishers.is_empty()).then(|| RetirementHold { publishers, left_ms, views: Vec::new() })
     }
 
     /// Forgets which windows the next retirement waits for. A backfill adds others.

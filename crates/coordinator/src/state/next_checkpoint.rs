@@ -136,7 +136,7 @@ impl State {
     ) -> Vec<RetiredOutput> {
         let last =
             BTreeMap::from_iter(next.outputs.iter().map(|output| (output.edge, output.rows)));
-        let delivered = Vec::from_iter(self.delivered_to_webhooks(log, plan));
+        let delivered = self.delivered_to_webhooks(log, plan);
         let next_output = |edge: &Edge| {
             let (floor, dropped) = self.retired_outputs(*edge, next.before_ms, &delivered);
             // The manifest has all that the coordinator of views needs of archived entries.

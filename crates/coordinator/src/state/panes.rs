@@ -36,12 +36,8 @@ impl State {
         self.settle(&manifest, [])?;
         // It has counted on the runs of another manifest.
         self.compacting = None;
-        Ok(Some(Box::new(Live {
-            deleting: manifest.cut.clone(),
-            manifest,
-            hosts: hosts.clone(),
-            ..Live::default()
-        })))
+        let (deleting, hosts) = (manifest.cut.clone(), hosts.clone());
+        Ok(Some(Box::new(Live { manifest, deleting, hosts, ..Live::default() })))
     }
 
     /// The latest time on the clocks of the publishers.
@@ -49,7 +45,7 @@ impl State {
         self.sources.values().filter_map(|source| source.clock_ms(now)).max()
     }
 
-    /// The same, and the parts with such events.
+    /// The batches of a cut and the parts that have events in these panes.
     pub(crate) fn batches_of(&self, panes: &BTreeSet<i64>, cut: &Cut) -> BatchSet {
         self.with_parts(self.index.tail_of(panes, cut), |times| panes.range(times).next().is_some())
     }

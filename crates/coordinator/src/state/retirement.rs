@@ -10,7 +10,7 @@ use cortado_protocol::stream::{Cursor, Floors, LateSpan, Retirement};
 use cortado_stream::compaction::Compacted;
 use cortado_stream::{Checkpoint, StreamPlan, WindowCount, WindowKey};
 
-use super::{Source, State};
+use super::{Source, State, webhooks};
 
 /// The batches of windows that end by this time can go, once those that end by `retired_ms` are retired. The batches of
 /// later ones stay, because their ids can still make duplicates in kept windows.
@@ -135,20 +135,14 @@ impl State {
     /// How far the watermark of any live publisher has come; with `backfill`, of any publisher.
     pub(super) fn reached_ms(&self, log: &StreamLog, backfill: bool) -> Option<i64> {
         let publishers = self.publishers(log).filter(|publisher| backfill || !publisher.backfill);
-        let reached = publishers
-            .filter_map(|publisher| self.sources.get(&publisher.edge())?.reached_ms)
-            .max();
+        let sources = publishers.filter_map(|publisher| self.sources.get(&publisher.edge()));
+        let reached = sources.filter_map(|source| source.reached_ms).max();
         reached.max(self.compacted().reached_ms[usize::from(backfill)])
     }
 
     /// The positions of all webhooks.
-    pub(super) fn delivered_to_webhooks<'s>(
-        &'s self,
-        log: &'s StreamLog,
-        plan: &'s StreamPlan,
-    ) -> impl Iterator<Item = Cursor> {
-        let of_views = log.views.current().filter_map(|view| view.webhook.as_ref());
-        plan.webhooks().iter().chain(of_views).map(|hook| self.delivered(&hook.output))
+    pub(super) fn delivered_to_webhooks(&self, log: &StreamLog, plan: &StreamPlan) -> Vec<Cursor> {
+        webhooks(log, plan).map(|hook| self.delivered(&hook.output)).collect()
     }
 
     /// Windows that end by this time have to be retired, so that the kept events do not exceed the plan's limit of bytes.

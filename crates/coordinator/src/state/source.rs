@@ -22,7 +22,7 @@ pub(crate) struct Source {
     pub(crate) watermark_ms: Option<i64>,
     /// Whether the last of them is the edge's last one.
     pub(crate) ended: bool,
-    /// The same, but not later than an event may be, and without the mark of the last batch.
+    /// Like `watermark_ms`, but no later than an event may be, and without the mark of the last batch.
     pub(super) reached_ms: Option<i64>,
     /// The end of the newest window with a valid event, of the shortest kind.
     pub(super) newest_ms: Option<i64>,
@@ -32,7 +32,7 @@ pub(crate) struct Source {
     pub(super) too_late: Option<u64>,
     /// When the last of them was read.
     pub(crate) heard_at: Duration,
-    /// The same of the last one that had more than dead letters.
+    /// When the last one was read that had more than dead letters.
     active_at: Duration,
     /// When its low watermark last grew.
     grown_at: Duration,

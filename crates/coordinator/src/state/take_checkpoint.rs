@@ -136,10 +136,8 @@ impl State {
         for (&key, &valid) in &checkpoint.compacted.valid {
             state.index.all.insert(key, Window { valid, ..Window::default() });
         }
-        let ages = checkpoint
-            .compacted
-            .events()
-            .map(|(part, _)| checkpoint.compacted.parts[&part].until_ms);
+        let compacted = &checkpoint.compacted;
+        let ages = compacted.events().map(|(part, _)| compacted.parts[&part].until_ms);
         state.until_ms = ages.fold(until_ms, i64::max);
         state.compacted_bytes = checkpoint.compacted.sent().map(|part| part.bytes).sum();
         state.index.dirty = state.index.all.keys().copied().collect();

@@ -174,7 +174,7 @@ pub(crate) enum ViewStep {
 }
 
 /// A fold in progress.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Fold {
     pub(crate) cut: Cut,
     pub(crate) views: Vec<ViewId>,
@@ -218,7 +218,8 @@ impl Live {
 }
 
 impl Swept {
-    fn add(&mut self, number: u64, cut: &Cut) {
+    fn add(&mut self, view: ViewId, number: u64, cut: &Cut) {
+        self.views.insert(view, number);
         self.cuts.push_back((number, cut.clone()));
         let joined = match std::mem::take(&mut self.is_saved) {
             false => self.cuts.len().checked_sub(2),
@@ -234,9 +235,11 @@ impl Swept {
 }
 
 impl Saved {
-    fn of(place: (Edge, u64), batch: &OutputBatch, manifest: &Compressed) -> Self {
+    /// That of the batch at a place, if it has one.
+    fn of(place: (Edge, u64), batch: &OutputBatch) -> Option<Self> {
+        let Some(Attachment::Manifest { manifest, .. }) = &batch.attachment else { return None };
         let outputs = batch.outputs.iter().copied().collect();
-        Self { place, cut: batch.cut.clone(), outputs, manifest: manifest.clone() }
+        Some(Self { place, cut: batch.cut.clone(), outputs, manifest: manifest.clone() })
     }
 
     fn rank(&self) -> (u64, u64, (Edge, u64)) {
@@ -250,9 +253,8 @@ impl Views {
         let cut = &batch.cut;
         match &batch.attachment {
             Some(Attachment::Rows { view, .. }) => {
-                self.swept.entry(edge).or_default().views.insert(*view, number);
+                self.swept.entry(edge).or_default().add(*view, number, cut);
                 self.published.join(cut);
-                self.swept.entry(edge).or_default().add(number, cut);
                 if let Some(live) = self.live.as_mut().filter(|live| live.edge != Some(edge)) {
                     live.manifest.rewind(cut);
                     live.manifest.doubt(*view);
@@ -263,10 +265,11 @@ impl Views {
             {
                 self.told.clone_from(cut)
             }
-            Some(Attachment::Manifest { checkpoint_ms, manifest }) => {
+            Some(Attachment::Manifest { checkpoint_ms, .. }) => {
                 self.swept.entry(edge).or_default().is_saved = true;
-                let saved = Saved::of((edge, number), batch, manifest);
-                if self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank()) {
+                if let Some(saved) = Saved::of((edge, number), batch)
+                    && self.saved.get(checkpoint_ms).is_none_or(|known| known.rank() < saved.rank())
+                {
                     self.live.take_if(|live| live.manifest.cut.batches() < cut.batches());
                     self.saved.insert(*checkpoint_ms, saved);
                 }
@@ -278,16 +281,11 @@ impl Views {
     /// A checkpoint on this edge is in force. Only states that follow from it count.
     pub(super) fn take_checkpoint(
         &mut self,
-        (edge, number): (Edge, u64),
+        place @ (edge, _): (Edge, u64),
         checkpoint_ms: Option<i64>,
         batch: &OutputBatch,
     ) {
-        self.of_checkpoint = match &batch.attachment {
-            Some(Attachment::Manifest { manifest, .. }) => {
-                Some(Saved::of((edge, number), batch, manifest))
-            }
-            _ => None,
-        };
+        self.of_checkpoint = Saved::of(place, batch);
         self.saved = self.saved.split_off(&checkpoint_ms);
         self.live.take_if(|live| live.edge != Some(edge));
     }

@@ -23,7 +23,7 @@ impl Maintenance<'_> {
     pub(super) fn compact(&mut self, out: &mut Outbox) -> bool {
         let is_over =
             self.live.is_ending && self.live.manifest.has_folded(&self.stream.state.cut());
-        !is_over && self.merge(out, |_| true)
+        !is_over && self.merge(out, &|_| true)
     }
 
     /// Goes on with the merges that a successor, shards or the stream's compaction wait for. Under load, smaller merges would
@@ -36,7 +36,7 @@ impl Maintenance<'_> {
                 || merge.resharding.is_some()
                 || moves_runs && !merge.inputs.iter().all(Run::is_resident)
         };
-        !self.live.is_ending && self.merge(out, is_awaited)
+        !self.live.is_ending && self.merge(out, &is_awaited)
     }
 
     /// Begins background tasks for some merges, the smallest first. Returns whether it begins a step, to reserve
@@ -44,18 +44,14 @@ impl Maintenance<'_> {
     pub(super) fn merge(
         &mut self,
         out: &mut Outbox,
-        is_wanted: impl Fn(&Compaction) -> bool,
+        is_wanted: &dyn Fn(&Compaction) -> bool,
     ) -> bool {
         loop {
             let manifest = &self.live.manifest;
-            let all = manifest
-                .trees
-                .iter()
-                .flat_map(|(view, tree)| tree.compactions.iter().map(|merge| (*view, merge)));
             let is_open = |&(view, merge): &(ViewId, &Compaction)| {
                 !merge.is_done() && is_wanted(merge) && self.may_send(view, merge.id(), false)
             };
-            let next = all.filter(is_open).min_by_key(|(_, merge)| merge.bytes());
+            let next = manifest.merges().filter(is_open).min_by_key(|(_, merge)| merge.bytes());
             let Some((view, merge)) = next else { return false };
             if !merge.is_logged {
                 self.send_merge(view, merge.id(), Storage::Memory(out.fresh_id()));
@@ -70,24 +66,17 @@ impl Maintenance<'_> {
 
     fn reserve(&mut self, view: ViewId, id: u64, count: u64) {
         let (edge, state) = (self.stream.edge, &self.stream.state);
-        self.live.step = Some(ViewStep::Reserve(
-            view,
-            id,
-            Storage::Log { edge, first: state.read_of(edge), count },
-        ));
-        let attachment = Some(Attachment::Segment(Bytes::new()));
-        let mut round = EncodedRound::new(
-            OutputBatch { attachment, ..OutputBatch::new(Cut::default(), state.until_ms()) },
-            usize::MAX,
-        );
+        let storage = Storage::Log { edge, first: state.read_of(edge), count };
+        self.live.step = Some(ViewStep::Reserve(view, id, storage));
+        let mut batch = OutputBatch::new(Cut::default(), state.until_ms());
+        batch.attachment = Some(Attachment::Segment(Bytes::new()));
+        let mut round = EncodedRound::new(batch, usize::MAX);
         round.entries.resize(count as usize, round.entries[0].clone());
         self.stream.write(self.job, round);
     }
 
     pub(super) fn send_merge(&mut self, view: ViewId, id: u64, storage: Storage) {
-        let mut merges =
-            self.live.manifest.trees.get(&view).into_iter().flat_map(|tree| &tree.compactions);
-        let Some(merge) = merges.find(|merge| merge.id() == id) else { return };
+        let Some(merge) = self.live.manifest.merge(view, id) else { return };
         let shards = merge.remaining.shards();
         let round = self.at_hosts(shards, |share| {
             ShardWork::Merge(view, Box::new(merge.within(share)), storage)
@@ -119,11 +108,8 @@ impl Maintenance<'_> {
                     let first = Address::Log(edge, state.read_of(edge));
                     let step = ViewStep::Segments(view, id, steps, first);
                     let pattern = OutputBatch::new(Cut::default(), state.until_ms());
-                    if self.write(
-                        step,
-                        &pattern,
-                        segments.into_iter().flatten().map(Attachment::Segment),
-                    )? {
+                    let segments = segments.into_iter().flatten().map(Attachment::Segment);
+                    if self.write(step, &pattern, segments)? {
                         return Ok(true);
                     }
                 }
@@ -146,12 +132,7 @@ impl Maintenance<'_> {
     }
 
     fn merge_of(&mut self, view: ViewId, id: u64) -> Option<&mut Compaction> {
-        self.live
-            .manifest
-            .trees
-            .get_mut(&view)?
-            .compactions
-            .iter_mut()
-            .find(|merge| merge.id() == id)
+        let tree = self.live.manifest.trees.get_mut(&view)?;
+        tree.compactions.iter_mut().find(|merge| merge.id() == id)
     }
 }

@@ -69,7 +69,7 @@ impl Stream {
     pub(crate) fn pass_shards_on(&mut self, shards: SlotSet) {
         self.hosts.pass_on(shards);
         if let Some(live) = &mut self.state.views.live {
-            let merges = live.manifest.trees.values().flat_map(|tree| &tree.compactions);
+            let merges = live.manifest.merges().map(|(_, merge)| merge);
             let of_log = merges.filter(|merge| !merge.inputs.iter().all(Run::is_resident));
             live.is_lost |=
                 !resident_shards(of_log.flat_map(|merge| &merge.inputs)).and(shards).is_empty();
@@ -100,9 +100,8 @@ impl Stream {
                 (live.hosts, live.background) = (hosts, Vec::new());
                 live.manifest.drop_branch();
                 for tree in live.manifest.trees.values_mut() {
-                    if !stay.contains_all(resident_shards(
-                        tree.sweep.iter().flat_map(|sweep| &sweep.runs),
-                    )) {
+                    let swept = tree.sweep.iter().flat_map(|sweep| &sweep.runs);
+                    if !stay.contains_all(resident_shards(swept)) {
                         tree.give_up_sweep();
                     }
                 }

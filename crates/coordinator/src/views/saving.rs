@@ -38,7 +38,7 @@ impl Maintenance<'_> {
     /// Whether folds have to wait for a flush and a manifest. Large runs are flushed before that.
     pub(super) fn pauses_to_save(&mut self) -> bool {
         let (bytes, budget) = (self.live.manifest.resident_bytes(), &self.facts.config.memory);
-        let mut merges = self.live.manifest.trees.values().flat_map(|tree| &tree.compactions);
+        let is_flushing = || self.live.manifest.merges().any(|(_, merge)| is_flush(merge));
         self.live.saving = match self.live.saving {
             _ if !self.is_save_due() => Saving::Idle,
             Saving::Idle if !self.is_hurried() && bytes > budget.view_step() as u64 => {
@@ -47,7 +47,7 @@ impl Maintenance<'_> {
                 Saving::Ahead
             }
             Saving::Ahead
-                if !self.is_hurried() && bytes < 2 * budget.view_runs() && merges.any(is_flush) =>
+                if !self.is_hurried() && bytes < 2 * budget.view_runs() && is_flushing() =>
             {
                 Saving::Ahead
             }
@@ -79,7 +79,7 @@ impl Maintenance<'_> {
         }
         if self.live.manifest.resident_bytes() > 0 {
             self.plan_flush();
-            return self.merge(out, is_flush);
+            return self.merge(out, &is_flush);
         }
         let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
         let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());

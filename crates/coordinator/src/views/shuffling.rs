@@ -31,7 +31,6 @@ impl Maintenance<'_> {
         let round =
             SlotRound::views(self.stream.occupied(self.facts, self.job, request), request, to);
         let FoldRequest { cut, batches, scope, views, .. } = request;
-        let (stamp, reports, displaced_keys, additions, absorbed) = Default::default();
         let fold = Fold {
             cut: cut.clone(),
             views: views.clone(),
@@ -39,12 +38,8 @@ impl Maintenance<'_> {
             refolded: (!matches!(scope, Scope::New { .. })).then(|| batches.clone()),
             has_mixed_keys: request.has_mixed_keys(),
             shuffle,
-            stamp,
             names: views.iter().map(|_| out.fresh_id()).collect(),
-            reports,
-            displaced_keys,
-            additions,
-            absorbed,
+            ..Fold::default()
         };
         (Box::new(fold), round)
     }
@@ -75,10 +70,8 @@ impl Maintenance<'_> {
                 self.make_segments(&fold)
             }
             Phase::Segments => {
-                fold.additions = answers
-                    .iter()
-                    .map(|(_, answer)| frame::from_postcard(answer))
-                    .collect::<Result<_, _>>()?;
+                let additions = answers.iter().map(|(_, answer)| frame::from_postcard(answer));
+                fold.additions = additions.collect::<Result<_, _>>()?;
                 None
             }
         };
@@ -122,17 +115,10 @@ impl Maintenance<'_> {
         if !(1..=DISPLACED).contains(&count) || fold.views.is_empty() || fold.has_mixed_keys {
             return None;
         }
-        let request = self.stream.fold_request(
-            self.log,
-            fold.cut.clone(),
-            batches,
-            &BTreeSet::new(),
-            Scope::Displaced(places),
-        );
-        Some((
-            Phase::Keys,
-            SlotRound::views(slots, &FoldRequest { views: fold.views.clone(), ..request }, None),
-        ))
+        let (cut, scope) = (fold.cut.clone(), Scope::Displaced(places));
+        let mut request = self.stream.fold_request(self.log, cut, batches, &BTreeSet::new(), scope);
+        request.views.clone_from(&fold.views);
+        Some((Phase::Keys, SlotRound::views(slots, &request, None)))
     }
 
     /// Asks the hosts that have got partial states, if any have.

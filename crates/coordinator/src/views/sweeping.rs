@@ -96,12 +96,8 @@ impl Maintenance<'_> {
     /// Begins background tasks for the sweeps that have waited longest.
     pub(super) fn sweep(&mut self, out: &mut Outbox) {
         loop {
-            let sweeps = self
-                .live
-                .manifest
-                .trees
-                .iter()
-                .filter_map(|(view, tree)| Some((*view, tree.sweep.as_ref()?)));
+            let trees = self.live.manifest.trees.iter();
+            let sweeps = trees.filter_map(|(view, tree)| Some((*view, tree.sweep.as_ref()?)));
             let open = sweeps.filter(|(view, sweep)| self.may_send(*view, sweep.id(), true));
             let next =
                 open.min_by_key(|(view, _)| self.live.paces.get(view).map(|pace| pace.stepped_at));
@@ -111,13 +107,8 @@ impl Maintenance<'_> {
                 ShardWork::Sweep(view, Box::new(sweep.within(share)), name)
             });
             self.note_name(shards, name);
-            self.live.background.push(BackgroundTask {
-                view,
-                id,
-                is_sweep: true,
-                storage: Storage::Memory(name),
-                round,
-            });
+            let storage = Storage::Memory(name);
+            self.live.background.push(BackgroundTask { view, id, is_sweep: true, storage, round });
             self.live.paces.entry(view).or_default().step(self.facts.now);
         }
     }
@@ -143,25 +134,15 @@ impl Maintenance<'_> {
 
     fn write_rows(&mut self, task: &BackgroundTask, oldest_ms: i64) -> Result<bool, ViewsError> {
         let (view, views) = (task.view, &self.log.views);
-        let sweep = self
-            .live
-            .manifest
-            .trees
-            .get(&view)
-            .and_then(|tree| tree.sweep.as_ref())
-            .filter(|sweep| sweep.id() == task.id);
+        let sweep = self.live.manifest.sweep(view, task.id);
         let (Some(sweep), Some(own), Some(name)) = (sweep, views.get(view), task.name()) else {
             return Ok(false);
         };
         // Readers take only the rows of the view that has the name. They may read a farewell before or after the switch.
-        let heir = sweep
-            .successor
-            .and_then(|heir| views.get(heir))
-            .filter(|heir| heir.rows_of != own.rows_of);
-        let pattern = OutputBatch {
-            oldest_ms,
-            ..OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms())
-        };
+        let heir = sweep.successor.and_then(|heir| views.get(heir));
+        let heir = heir.filter(|heir| heir.rows_of != own.rows_of);
+        let mut pattern = OutputBatch::new(sweep.cut.clone(), self.stream.state.until_ms());
+        pattern.oldest_ms = oldest_ms;
         let answers: Vec<SweepAnswer> = task.round.outputs()?;
         let entries = pieces_of(&answers)?.into_iter().flat_map(|rows| {
             [own].into_iter().chain(heir).map(move |view| Attachment::Rows {
@@ -179,7 +160,6 @@ impl Maintenance<'_> {
         let refresh =
             Duration::from_millis(self.log.views.get(view).map_or(0, |view| view.spec.refresh_ms));
         self.live.paces.entry(view).or_default().end(self.facts.now, refresh);
-
         self.live.manifest.rows += rows;
         (self.stream.trouble, self.stream.advanced_at) = (None, self.facts.now);
         if rows > 0 {
