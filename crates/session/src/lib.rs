@@ -43,7 +43,7 @@ mod results;
 mod runner;
 mod script;
 mod session;
-pub mod shared;
+mod shared;
 pub mod shares;
 mod statements;
 mod stream_rights;

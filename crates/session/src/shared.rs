@@ -25,12 +25,12 @@ use cortado_protocol::view::{Snapshot, ViewId};
 use cortado_sdk::Error;
 use tokio::time::Instant;
 
-pub use self::blocks::BlockCache;
+pub(crate) use self::blocks::BlockCache;
 use self::briefs::Briefs;
 use self::group::{Queue, Subject};
-pub use self::listing::Listing;
+use self::listing::Listing;
 pub(crate) use self::plans::Plans;
-pub use self::rounds::Rounds;
+use self::rounds::Rounds;
 use self::running::Running;
 use self::weighed::Weighed;
 use crate::Script;

@@ -1,7 +1,6 @@
 //! The requests of one session to the catalog: lists, leases, reservations and commits.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
@@ -121,7 +120,7 @@ impl CatalogClient {
     /// The list of one node, which may lack the latest commits.
     pub(crate) async fn list_lagging(&self) -> Result<Listed, Error> {
         let listing = self.shared.listing(self.port.sender());
-        let listed = listing.list_lagging(|request| self.ask(request)).await?;
+        let (listed, _) = listing.read(&*self.port, None, true).await?;
         if listed.is_provisional {
             return Err(Error::stale());
         }
@@ -136,19 +135,17 @@ impl CatalogClient {
 
     async fn list_for(&mut self, object: Option<JobId>) -> Result<Listed, Error> {
         let listing = self.shared.listing(self.port.sender());
-        let is_new = AtomicBool::new(false);
-        let ask = |request| async {
-            self.ask(request).await.inspect(|answer| {
-                is_new.store(*answer != ClientResponse::Accepted, Ordering::Relaxed)
-            })
+        let read = async {
+            let (listed, is_new) = listing.read(&*self.port, object, false).await?;
+            if is_new {
+                self.shared.weigh_listing(self.port.sender(), Arc::clone(&listing), listed.bytes());
+            }
+            Ok::<_, Error>(listed)
         };
         let listed = match object {
-            Some(object) => listing.list_with(object, ask).await?,
-            None => listing.list(round_time(), ask).await?,
+            Some(_) => read.await?,
+            None => listing.rounds.join(round_time(), read).await?,
         };
-        if is_new.into_inner() {
-            self.shared.weigh_listing(self.port.sender(), listing, listed.bytes());
-        }
         self.seen = Some((listed.version, Instant::now()));
         Ok(listed)
     }

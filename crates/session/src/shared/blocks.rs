@@ -14,17 +14,16 @@ use super::weighed::Weighed;
 const SMALL_BYTES: usize = 32 << 10;
 
 /// Blocks by their parts and numbers. They are immutable, so no entry can be out of date.
-pub struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
+pub(crate) struct BlockCache(Weighed<(JobId, u64), Arc<CachedBlock>>);
 
 impl BlockCache {
     /// A cache that takes about so many bytes.
-    #[must_use]
-    pub fn within(bytes: usize) -> Self {
+    pub(crate) fn within(bytes: usize) -> Self {
         Self(Weighed::within(bytes))
     }
 
     /// Moves the blocks that are here from `wanted` to `found`. Returns how many of their bytes the scans read.
-    pub fn take(&self, wanted: &mut Wanted, found: &mut CachedBlocks) -> u64 {
+    pub(crate) fn take(&self, wanted: &mut Wanted, found: &mut CachedBlocks) -> u64 {
         let (mut bytes, found) = (0, found.entry(wanted.part).or_default());
         for number in wanted.numbers.iter() {
             let Some(block) = self.0.get(&(wanted.part, number)) else { continue };
@@ -75,7 +74,7 @@ impl BlockCache {
     ///
     /// # Errors
     /// If it is damaged.
-    pub fn add(
+    pub(crate) fn add(
         &self,
         (part, number): (JobId, u64),
         bytes: Bytes,

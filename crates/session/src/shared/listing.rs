@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{CatalogRequest, Object, ObjectKind, RIGHTS};
-use cortado_protocol::client::ClientResponse;
-use cortado_sdk::Error;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_sdk::{Error, Requests};
 
 use super::rounds::Rounds;
 use crate::lock::lock;
@@ -16,19 +16,17 @@ const WANTED: usize = 32;
 
 /// The latest list of the catalog, and the rounds in which statements confirm it.
 #[derive(Default)]
-pub struct Listing {
-    rounds: Rounds<Listed>,
+pub(crate) struct Listing {
+    pub(crate) rounds: Rounds<Listed>,
     /// The objects whose contents a list has lacked.
     wanted: Mutex<Vec<JobId>>,
-    /// The last list, and what it was asked for.
-    last: Mutex<Option<(Listed, CatalogRequest)>>,
+    /// The last list, and the contents that it was asked for.
+    last: Mutex<Option<(Listed, Vec<JobId>)>>,
 }
 
 impl Listing {
     /// A listing with a bug that the simulator has to find.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn joining_earlier_rounds() -> Self {
+    pub(crate) fn joining_earlier_rounds() -> Self {
         Self { rounds: Rounds::closing_late(), ..Self::default() }
     }
 
@@ -37,64 +35,23 @@ impl Listing {
         lock(&self.last).as_ref().map(|(listed, _)| listed.version)
     }
 
-    /// A list with all that was committed before this call. See
-    /// [`Rounds::join`].
-    ///
-    /// # Errors
-    /// That of `ask`, or if its answer is no list.
-    pub async fn list<E: From<Error>, F: Future<Output = Result<ClientResponse, E>>>(
+    /// Reads the list, and says whether the node has sent one. It has the content of an `object`, as the next lists do. If it
+    /// `may_lag`, it is that of one node, which may lack the latest commits.
+    pub(crate) async fn read(
         &self,
-        patience: impl Future<Output = ()>,
-        ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Listed, E> {
-        let read = async {
-            let wanted = lock(&self.wanted).clone();
-            self.read(wanted, false, ask).await
-        };
-        self.rounds.join(patience, read).await
-    }
-
-    /// A list with the content of an object. The next lists have that, too.
-    pub(crate) async fn list_with<F: Future<Output = Result<ClientResponse, Error>>>(
-        &self,
-        object: JobId,
-        ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Listed, Error> {
-        let wanted = {
-            let mut wanted = lock(&self.wanted);
-            wanted.retain(|other| *other != object);
-            wanted.push(object);
-            let beyond = wanted.len().saturating_sub(WANTED);
-            wanted.drain(..beyond);
-            wanted.clone()
-        };
-        self.read(wanted, false, ask).await
-    }
-
-    /// The list of one node, which may lack the latest commits.
-    pub(crate) async fn list_lagging<F: Future<Output = Result<ClientResponse, Error>>>(
-        &self,
-        ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Listed, Error> {
-        let wanted = lock(&self.wanted).clone();
-        self.read(wanted, true, ask).await
-    }
-
-    async fn read<E: From<Error>, F: Future<Output = Result<ClientResponse, E>>>(
-        &self,
-        wanted: Vec<JobId>,
+        cluster: &dyn Requests,
+        object: Option<JobId>,
         may_lag: bool,
-        ask: impl FnOnce(CatalogRequest) -> F,
-    ) -> Result<Listed, E> {
-        let request =
-            |known, may_lag| CatalogRequest::Read { wanted: wanted.clone(), known, may_lag };
+    ) -> Result<(Listed, bool), Error> {
+        let wanted = self.wanted_with(object);
         let last = lock(&self.last)
             .as_ref()
-            .filter(|(_, asked)| *asked == request(None, false))
+            .filter(|(_, asked)| *asked == wanted)
             .map(|(listed, _)| listed.clone());
-        let listed = match ask(request(last.as_ref().map(|listed| listed.version), may_lag)).await?
-        {
-            ClientResponse::Accepted => return Ok(last.ok_or_else(Error::unexpected)?),
+        let known = last.as_ref().map(|listed| listed.version);
+        let request = CatalogRequest::Read { wanted: wanted.clone(), known, may_lag };
+        let listed = match cluster.ask(ClientRequest::Catalog(request)).await?.0 {
+            ClientResponse::Accepted => return Ok((last.ok_or_else(Error::unexpected)?, false)),
             ClientResponse::Listing(changes) if changes.is_partial => {
                 let mut listed = last.ok_or_else(Error::unexpected)?;
                 let defines =
@@ -112,10 +69,18 @@ impl Listing {
             ClientResponse::Listing(listing) => {
                 Listed { outboxes: Arc::new(listing.outboxes), ..listing.objects.into() }
             }
-            _ => return Err(Error::unexpected().into()),
+            _ => return Err(Error::unexpected()),
         };
-        *lock(&self.last) =
-            (!listed.is_provisional).then(|| (listed.clone(), request(None, false)));
-        Ok(listed)
+        *lock(&self.last) = (!listed.is_provisional).then(|| (listed.clone(), wanted));
+        Ok((listed, true))
+    }
+
+    fn wanted_with(&self, object: Option<JobId>) -> Vec<JobId> {
+        let mut wanted = lock(&self.wanted);
+        wanted.retain(|other| Some(*other) != object);
+        wanted.extend(object);
+        let beyond = wanted.len().saturating_sub(WANTED);
+        wanted.drain(..beyond);
+        wanted.clone()
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::SetOnce;
 use crate::lock::lock;
 
 /// The rounds of one read. One is under way while the next one gathers statements.
-pub struct Rounds<T> {
+pub(crate) struct Rounds<T> {
     /// The round that a statement joins.
     open: Mutex<Arc<SetOnce<T>>>,
     /// The statement that asks has it.
@@ -33,7 +33,7 @@ impl<T: Clone> Rounds<T> {
     ///
     /// # Errors
     /// That of its own `ask`.
-    pub async fn join<E>(
+    pub(crate) async fn join<E>(
         &self,
         patience: impl Future<Output = ()>,
         ask: impl Future<Output = Result<T, E>>,

@@ -23,14 +23,12 @@ const CROWD: usize = 48;
 const SMALL_BYTES: u64 = 256 << 10;
 
 /// Whether a table needs a compaction.
-#[must_use]
-pub fn is_due(content: &Content) -> bool {
+pub(crate) fn is_due(content: &Content) -> bool {
     content.loads.len() > LOADS || !tier(&content.parts).is_empty() || is_sparse(&content.parts)
 }
 
 /// The smallest parts and masks, if there are enough of similar sizes.
-#[must_use]
-pub fn tier(parts: &[Part]) -> Vec<Part> {
+pub(crate) fn tier(parts: &[Part]) -> Vec<Part> {
     let has_many_loads = parts.iter().filter(|part| part.id.is_load()).count() > LOADS;
     let mut parts =
         Vec::from_iter(parts.iter().copied().filter(|part| has_many_loads || !part.id.is_load()));

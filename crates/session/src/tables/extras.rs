@@ -18,7 +18,7 @@ const COMPANION: &str = "\0of ";
 /// The indexes, the foreign keys, the identities and the comments of a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Extras {
+pub(crate) struct Extras {
     /// That of the primary key, if a statement has given it one.
     pub(crate) key_name: Option<String>,
     pub(crate) indexes: Vec<Index>,

@@ -11,17 +11,17 @@ use super::objects::ObjectMap;
 
 /// One version of the catalog. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
-pub struct Listed {
+pub(crate) struct Listed {
     /// Its number.
-    pub version: u64,
+    pub(crate) version: u64,
     /// Its tables and plain views.
-    pub objects: ObjectMap,
+    pub(crate) objects: ObjectMap,
     /// Its streams and their views.
-    pub names: Arc<[Name]>,
+    pub(crate) names: Arc<[Name]>,
     /// The outboxes of those streams.
-    pub outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
+    pub(crate) outboxes: Arc<BTreeMap<JobId, OutboxStatus>>,
     /// See [`Objects::is_provisional`].
-    pub is_provisional: bool,
+    pub(crate) is_provisional: bool,
     /// Since this version, no name, no plain view and no right has changed.
     pub(crate) defined_at: u64,
 }

@@ -12,7 +12,7 @@ const NEWER: usize = 64;
 
 /// Objects by their ids and by their names. Cloning is cheap, and so is a change that keeps a name.
 #[derive(Clone, Debug, Default)]
-pub struct ObjectMap {
+pub(crate) struct ObjectMap {
     shared: Arc<BTreeMap<JobId, Arc<Object>>>,
     /// Later states of some of those.
     newer: Arc<BTreeMap<JobId, Arc<Object>>>,

@@ -23,13 +23,13 @@ const MASKS: &str = "\0masks";
 
 /// The making of a part, a mask, or both.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub(crate) struct Step {
     /// Its queries. The ids and the slots of its parts are not set yet.
-    pub write: Write,
+    pub(crate) write: Write,
     /// The tables that they read under hidden names.
-    pub sources: BTreeMap<String, StoredTable>,
+    pub(crate) sources: BTreeMap<String, StoredTable>,
     /// The one of these in which they search for the rows to change.
-    pub searched: Option<&'static str>,
+    pub(crate) searched: Option<&'static str>,
     /// The alias of the rows that it changes, and the clauses that select them.
     pub(crate) selects: Option<(String, String)>,
     /// Whether these clauses may give a row several times.
@@ -55,8 +55,7 @@ impl Step {
     }
 
     /// Sets the rule for equal keys.
-    #[must_use]
-    pub const fn with(mut self, duplicates: Duplicates) -> Self {
+    pub(crate) const fn with(mut self, duplicates: Duplicates) -> Self {
         self.write.duplicates = duplicates;
         self
     }
@@ -89,8 +88,7 @@ impl Table {
     }
 
     /// The rows of a query that gives these columns.
-    #[must_use]
-    pub fn new_rows(&self, load: PartId, given: Vec<String>, query: Query) -> Step {
+    pub(crate) fn new_rows(&self, load: PartId, given: Vec<String>, query: Query) -> Step {
         self.step(Origin::New(load), given, Some(query))
     }
 
@@ -105,14 +103,12 @@ impl Table {
     }
 
     /// Fails if it has the key of a new row.
-    #[must_use]
-    pub fn check_keys(&self, new: &Written) -> Step {
+    pub(crate) fn check_keys(&self, new: &Written) -> Step {
         self.matched(new, "SEMI").with(Duplicates::RefuseAll)
     }
 
     /// The new rows whose keys it lacks.
-    #[must_use]
-    pub fn unmatched(&self, new: &Written) -> Step {
+    pub(crate) fn unmatched(&self, new: &Written) -> Step {
         self.matched(new, "ANTI")
     }
 
@@ -133,7 +129,12 @@ impl Table {
     ///
     /// # Errors
     /// Like [`Table::change`].
-    pub fn upsert(&self, new: &Written, alias: &str, conflict: &OnConflict) -> Result<Step, Error> {
+    pub(crate) fn upsert(
+        &self,
+        new: &Written,
+        alias: &str,
+        conflict: &OnConflict,
+    ) -> Result<Step, Error> {
         Ok(self.beside(new, self.upsert_by(&key_of(&self.columns), new, alias, conflict)?))
     }
 
@@ -158,7 +159,7 @@ impl Table {
     ///
     /// # Errors
     /// If an assignment names no column, or that of another one.
-    pub fn change(&self, change: &Change) -> Result<Step, Error> {
+    pub(crate) fn change(&self, change: &Change) -> Result<Step, Error> {
         let Change { alias, assignments, others, returning, .. } = change;
         let from = clauses_of(change, OLD);
         let has_rows = !assignments.is_empty() || returning.is_some();
@@ -299,8 +300,7 @@ impl Table {
 
     /// Merges some parts and masks. The rows that these masks name go, and so do those that fail a condition. What the
     /// masks say about other parts stays.
-    #[must_use]
-    pub fn merge(&self, parts: &[Part], condition: &str) -> Step {
+    pub(crate) fn merge(&self, parts: &[Part], condition: &str) -> Step {
         let id = quoted(ROW_COLUMN);
         let rows =
             format!("SELECT {}, {id} FROM {} WHERE {condition}", self.all_of(OLD), quoted(OLD));

@@ -56,7 +56,7 @@ impl Definition {
 
 /// A definition with its text, so that statements neither parse nor write one that is unchanged.
 #[derive(Debug)]
-pub struct ParsedDefinition {
+pub(crate) struct ParsedDefinition {
     text: String,
     definition: Definition,
 }
@@ -69,29 +69,29 @@ impl ParsedDefinition {
 
 /// A table whose definition is read, and all of whose loads are parts.
 #[derive(Clone, Debug, Default)]
-pub struct Table {
+pub(crate) struct Table {
     /// Its id.
-    pub id: JobId,
+    pub(crate) id: JobId,
     /// Its name.
-    pub name: String,
+    pub(crate) name: String,
     /// The client that it belongs to.
-    pub owner: String,
+    pub(crate) owner: String,
     /// Its columns, without their ranges.
-    pub columns: Vec<StoredColumn>,
+    pub(crate) columns: Vec<StoredColumn>,
     /// [`Target::began_empty`].
-    pub began_empty: bool,
+    pub(crate) began_empty: bool,
     /// Its `CHECK` constraints, ordered by name.
-    pub checks: Vec<Check>,
+    pub(crate) checks: Vec<Check>,
     /// Its other constraints, and its comments.
-    pub extras: Extras,
+    pub(crate) extras: Extras,
     /// Its parts.
-    pub content: Content,
+    pub(crate) content: Content,
     /// [`Content::listed_fingerprint`], if it was read with loads that were no parts yet.
-    pub listed_fingerprint: Option<i64>,
+    pub(crate) listed_fingerprint: Option<i64>,
     /// `None` unless only its session has it.
-    pub temporary: Option<OnCommit>,
+    pub(crate) temporary: Option<OnCommit>,
     /// The definition with which it was read.
-    pub parsed: Option<Arc<ParsedDefinition>>,
+    pub(crate) parsed: Option<Arc<ParsedDefinition>>,
 }
 
 impl Table {
@@ -104,7 +104,7 @@ impl Table {
     ///
     /// # Errors
     /// If these do not fit each other.
-    pub fn of(object: &Object, loads: &[StoredTable]) -> Result<Self, Error> {
+    pub(crate) fn of(object: &Object, loads: &[StoredTable]) -> Result<Self, Error> {
         Self::read(object, loads, None)
     }
 
@@ -191,7 +191,7 @@ impl Table {
     ///
     /// # Errors
     /// If those rows have other columns.
-    pub fn widen(&mut self, new: &[StoredColumn]) -> Result<(), Error> {
+    pub(crate) fn widen(&mut self, new: &[StoredColumn]) -> Result<(), Error> {
         if self.columns.is_empty() {
             self.columns
                 .extend(new.iter().map(|column| StoredColumn { range: None, ..column.clone() }));
@@ -206,7 +206,7 @@ impl Table {
     }
 
     /// Adds new rows, which get the next ids, or a mask.
-    pub fn append(&mut self, mut part: Part) {
+    pub(crate) fn append(&mut self, mut part: Part) {
         let counters = &mut self.content.counters;
         if !part.is_mask() {
             part.first_row = counters.row_ids;
@@ -217,7 +217,7 @@ impl Table {
     }
 
     /// Adds the rows of a load. Equal rows give equal fingerprints, whichever load has them.
-    pub fn append_load(&mut self, load: &Written) {
+    pub(crate) fn append_load(&mut self, load: &Written) {
         let fingerprint = self.content.counters.fingerprint.wrapping_add(load.fingerprint);
         self.append(load.rows);
         self.content.counters.fingerprint = fingerprint;
@@ -225,14 +225,13 @@ impl Table {
     }
 
     /// Puts the outcome of a compaction in the place of its input.
-    pub fn replace(&mut self, old: &[Part], new: [Part; 2]) {
+    pub(crate) fn replace(&mut self, old: &[Part], new: [Part; 2]) {
         self.content.parts.retain(|part| old.iter().all(|merged| merged.id != part.id));
         self.content.parts.extend(new.into_iter().filter(|part| part.rows > 0));
     }
 
     /// What queries know of it.
-    #[must_use]
-    pub fn stored(&self) -> StoredTable {
+    pub(crate) fn stored(&self) -> StoredTable {
         self.stored_in(&self.content.parts)
     }
 
@@ -261,8 +260,7 @@ impl Table {
     }
 
     /// What a query knows of it that gives these columns.
-    #[must_use]
-    pub fn target(&self, given: Vec<String>) -> Target {
+    pub(crate) fn target(&self, given: Vec<String>) -> Target {
         Target {
             name: self.name.clone(),
             columns: self.columns.clone(),
@@ -285,14 +283,12 @@ impl Table {
     }
 
     /// The names of the primary key's columns.
-    #[must_use]
-    pub fn key(&self) -> Vec<&str> {
+    pub(crate) fn key(&self) -> Vec<&str> {
         key_of(&self.columns).into_iter().map(|at| &*self.columns[at].name).collect()
     }
 
     /// Whether one of these assignments changes the key.
-    #[must_use]
-    pub fn is_key_among(&self, assignments: &[Assignment]) -> bool {
+    pub(crate) fn is_key_among(&self, assignments: &[Assignment]) -> bool {
         assignments
             .iter()
             .flat_map(|set| self.place(&set.column))
@@ -300,8 +296,7 @@ impl Table {
     }
 
     /// Whether equal keys have equal hashes. A column that can widen has its values in two forms.
-    #[must_use]
-    pub fn has_key_hashes(&self) -> bool {
+    pub(crate) fn has_key_hashes(&self) -> bool {
         let key = key_of(&self.columns);
         !key.is_empty() && key.into_iter().all(|at| !self.can_widen(at))
     }

@@ -11,16 +11,16 @@ use cortado_protocol::outbox::OutboxStatus;
 use cortado_protocol::part::Part;
 
 use super::Listed;
-use super::ObjectMap;
 use super::deferrals::Deferrals;
 use super::is_running;
+use super::objects::ObjectMap;
 use super::table::Table;
 use super::temporary::TemporaryTables;
 use cortado_rights::Target;
 
 /// Nobody else sees its changes before the commit.
 #[derive(Clone, Debug, Default)]
-pub struct CatalogTransaction {
+pub(crate) struct CatalogTransaction {
     version: u64,
     is_provisional: bool,
     objects: ObjectMap,
@@ -56,14 +56,14 @@ pub(crate) struct TouchedKeys {
 
 impl CatalogTransaction {
     /// A transaction that has done nothing yet.
-    #[must_use]
-    pub fn new(Listed { version, objects, names, outboxes, is_provisional, .. }: Listed) -> Self {
+    pub(crate) fn new(
+        Listed { version, objects, names, outboxes, is_provisional, .. }: Listed,
+    ) -> Self {
         Self { version, is_provisional, objects, names, outboxes, ..Self::default() }
     }
 
     /// The version that it has listed.
-    #[must_use]
-    pub const fn version(&self) -> u64 {
+    pub(crate) const fn version(&self) -> u64 {
         self.version
     }
 
@@ -73,13 +73,12 @@ impl CatalogTransaction {
     }
 
     /// All objects of the catalog.
-    pub fn objects(&self) -> impl Iterator<Item = &Object> {
+    pub(crate) fn objects(&self) -> impl Iterator<Item = &Object> {
         self.objects.values()
     }
 
     /// The object with an id.
-    #[must_use]
-    pub fn object(&self, id: JobId) -> Option<&Object> {
+    pub(crate) fn object(&self, id: JobId) -> Option<&Object> {
         self.objects.get(&id).or_else(|| Some(self.temporary.get(id)?.0))
     }
 
@@ -104,7 +103,7 @@ impl CatalogTransaction {
     }
 
     /// It depends on the definition of an object, and on these of its rows.
-    pub fn read(&mut self, id: JobId, rows: &Keys) {
+    pub(crate) fn read(&mut self, id: JobId, rows: &Keys) {
         if !matches!(self.listed.get(&id), Some(None)) && self.temporary.get(id).is_none() {
             self.keys.reads.entry(id).or_default().add(rows);
         }
@@ -238,17 +237,17 @@ impl CatalogTransaction {
     }
 
     /// It depends on which objects exist.
-    pub const fn read_names(&mut self) {
+    pub(crate) const fn read_names(&mut self) {
         self.reads_names = true;
     }
 
     /// Its commit ends this resumable statement.
-    pub const fn close(&mut self, writer: JobId) {
+    pub(crate) const fn close(&mut self, writer: JobId) {
         self.closes = Some(writer);
     }
 
     /// Takes a new state of a table, in which these rows have changed.
-    pub fn write(&mut self, table: &Table, rows: &Keys) -> &mut Edit {
+    pub(crate) fn write(&mut self, table: &Table, rows: &Keys) -> &mut Edit {
         if let Some(on_commit) = table.temporary {
             self.temporary.put(table.object(), on_commit);
             return self.edits.entry(table.id).or_default();
@@ -258,7 +257,7 @@ impl CatalogTransaction {
     }
 
     /// Removes all rows of a table.
-    pub fn truncate(&mut self, table: &mut Table) {
+    pub(crate) fn truncate(&mut self, table: &mut Table) {
         (table.content.parts, table.content.ranges, table.content.counters.fingerprint) =
             Default::default();
         let edit = self.write(table, &Keys::All);
@@ -280,7 +279,7 @@ impl CatalogTransaction {
     }
 
     /// Drops an object.
-    pub fn remove(&mut self, id: JobId) {
+    pub(crate) fn remove(&mut self, id: JobId) {
         if self.temporary.remove(id) {
             return;
         }
@@ -290,8 +289,7 @@ impl CatalogTransaction {
     }
 
     /// The parts of a table that it has written itself.
-    #[must_use]
-    pub fn own_parts(&self, table: &Table) -> Vec<Part> {
+    pub(crate) fn own_parts(&self, table: &Table) -> Vec<Part> {
         let listed = self.listed.get(&table.id).map_or(self.objects.get(&table.id), Option::as_ref);
         let others = ids(&content_of(listed));
         let is_own = |part: &&Part| part.id.is_written() && !others.contains(&part.id);
@@ -299,7 +297,7 @@ impl CatalogTransaction {
     }
 
     /// The objects that it has read or changed.
-    pub fn touched(&self) -> impl Iterator<Item = JobId> {
+    pub(crate) fn touched(&self) -> impl Iterator<Item = JobId> {
         self.keys.reads.keys().copied()
     }
 
@@ -309,8 +307,7 @@ impl CatalogTransaction {
     }
 
     /// Its commit, without its events and without the numbers that name it.
-    #[must_use]
-    pub fn commit(&self) -> Transaction {
+    pub(crate) fn commit(&self) -> Transaction {
         // A snapshot has its moment, whatever becomes of the tables.
         let tables = BTreeMap::from_iter(
             self.touched().filter(|_| !self.is_leased).map(|id| (id, self.access(id))),

@@ -8,12 +8,11 @@ use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::StoredColumn;
 use cortado_protocol::Rules;
-use cortado_protocol::catalog::{CatalogRequest, Keys, Listing, Object, Objects};
+use cortado_protocol::catalog::{CatalogRequest, Content, Listing, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Role};
 use cortado_sdk::Error;
-use cortado_session::tables::{CatalogTransaction, Table};
 use cortado_session::{Observer, Options, OwnFiles, Port, Reply, Requests, Session};
 
 use crate::bench::{Bench, run};
@@ -98,15 +97,9 @@ impl Port for Lists {
 fn table(not_null: bool) -> Object {
     let mut column = StoredColumn::new("n", Type::Int);
     column.constraints.not_null = not_null;
-    let table = Table {
-        name: "t".to_owned(),
-        owner: "me".to_owned(),
-        columns: vec![column],
-        ..Table::default()
-    };
-    let mut transaction = CatalogTransaction::default();
-    transaction.write(&table, &Keys::All);
-    transaction.object(table.id).unwrap().clone()
+    let definition = serde_json::json!({ "columns": [column], "began_empty": false }).to_string();
+    let content = Some(Content { definition, ..Content::default() });
+    Object { name: "t".into(), owner: "me".into(), exists: true, content, ..Object::default() }
 }
 
 #[tokio::test]
