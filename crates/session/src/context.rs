@@ -28,6 +28,10 @@ use crate::tables::Table;
 pub(crate) struct Environment {
     pub(crate) options: Options,
     pub(crate) max_rejects: MaxRejects,
+    /// Whether statements leave no kept results.
+    pub(crate) keeps_nothing: bool,
+    /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
+    pub(crate) is_open_ended: bool,
     pub(crate) variables: Variables,
     pub(crate) idempotency_key: Option<String>,
     /// Whether the caller carries the rows of `COPY`, and keeps those of cursors.

@@ -109,7 +109,7 @@ pub(crate) async fn remember(run: &mut Run<'_>, at: usize, answers: &Answers) ->
     let Some(answers) = answers.to_text()? else { return Ok(()) };
     let Some(([id, script], mut table)) = keyed_request(run).await? else { return Ok(()) };
     let answers = answers.replace('\'', "''");
-    let load = run.runner.intake().load.filter(|_| !run.cx.is_in_block);
+    let load = run.runner.intake.load.filter(|_| !run.cx.is_in_block);
     let job = load.map(|load| load.job().to_string()).unwrap_or_default();
     let made = run.txn.time().await?.latest_ms / 1_000;
     let changed = run.txn.changed_names().await?;

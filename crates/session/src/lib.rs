@@ -68,7 +68,6 @@ pub use self::inside::replica_rights::ReplicaRights;
 pub use self::job::parse_receipt;
 pub use self::listener::{Event, Listener, Notices};
 pub use self::lock::lock;
-use self::planner::Planner;
 pub use self::port::{Allowance, FileCharge, Port};
 pub use self::results::answer::{Answer, Stage};
 pub use self::results::json::JsonRows;

@@ -13,7 +13,6 @@ pub(crate) mod system;
 pub(crate) mod wanted;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use cortado_dataset::Depth;
 use cortado_engine::sql::{
@@ -26,20 +25,21 @@ use self::pins::why_gone;
 use self::sources::Sources;
 use self::wanted::searched;
 use crate::context::work::not_planned;
-use crate::files::finder::Finder;
 use crate::files::machine::Machine;
 use crate::files::{Files, Seen};
 use crate::{Kind, StatementContext, Transaction};
 
 /// The planner of a session. It remembers the files that statements have named.
+#[derive(Default)]
 pub(crate) struct Planner {
     pub(crate) machine: Machine,
     pub(crate) seen: Seen,
     /// The columns of the tables, streams and views that statements have named.
     stored_columns: BTreeSet<String>,
-    /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
-    pub(crate) is_open_ended: bool,
 }
+
+/// Plans a statement with the names that a catalog has.
+pub(crate) type Prepare<'p, T> = dyn Fn(&Catalog) -> Result<T, Unprepared> + Sync + 'p;
 
 /// How the name of a view is looked up.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,11 +51,6 @@ pub(crate) enum Lookup {
 }
 
 impl Planner {
-    pub(crate) fn new(finder: Arc<dyn Finder>) -> Self {
-        let (seen, stored_columns, is_open_ended) = Default::default();
-        Self { machine: Machine::own(finder), seen, stored_columns, is_open_ended }
-    }
-
     /// The columns that statements have met.
     pub(crate) fn known_columns(&self) -> impl Iterator<Item = &String> {
         self.seen.columns.iter().chain(&self.stored_columns)
@@ -69,7 +64,7 @@ impl Planner {
         cx: StatementContext<'_>,
         mut lookup: Lookup,
         expected: &[String],
-        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+        prepare: &Prepare<'_, T>,
     ) -> Result<Option<(T, Sources)>, Error> {
         txn.check_alone()?;
         if !cx.only_binds {
@@ -139,10 +134,10 @@ impl Planner {
         let planned = planned?;
         let is_last_part = cx.with.is_none_or(|with| with.changed.is_none());
         match self.seen.unused(options).filter(|_| !cx.is_aside && is_last_part) {
-            Some(unused) if self.is_open_ended && !files.is_empty() => {
+            Some(unused) if cx.env.is_open_ended && !files.is_empty() => {
                 cx.warn(&unused);
             }
-            Some(unused) if !self.is_open_ended && !cx.script.may_name_files_after(cx.at) => {
+            Some(unused) if !cx.env.is_open_ended && !cx.script.may_name_files_after(cx.at) => {
                 return Err(Error::bad_input(unused));
             }
             _ => {}
@@ -171,9 +166,8 @@ impl Planner {
         work: &Work,
     ) -> Result<Description, Error> {
         let cx = StatementContext { only_binds: true, ..cx };
-        let planned =
-            self.try_plan(txn, cx, Lookup::Fresh, &[], |known| sql::describe(work, known));
-        Ok(planned.await?.ok_or_else(not_planned)?.0)
+        let describe = |known: &Catalog| sql::describe(work, known);
+        Ok(self.try_plan(txn, cx, Lookup::Fresh, &[], &describe).await?.ok_or_else(not_planned)?.0)
     }
 }
 

@@ -16,9 +16,7 @@ pub(crate) mod writes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cortado_engine::sql::{
-    self, Catalog, Description, Prepared, Query, StoredTable, Unprepared, Work,
-};
+use cortado_engine::sql::{self, Catalog, Description, Prepared, Query, StoredTable, Work};
 use cortado_engine::{Plan, Receipt, Type};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
@@ -32,7 +30,7 @@ use crate::client::Client;
 use crate::context::work::{PLAN, columns_of, not_planned, prepare_again, unrounded, work_of};
 use crate::job::Done;
 use crate::planner::sources::{Sources, ViewRows};
-use crate::planner::{Lookup, Planner};
+use crate::planner::{Lookup, Planner, Prepare};
 use crate::shared::Plans;
 use crate::tables::delta::Delta;
 use crate::{Answer, Event, Rows, StatementContext, Transaction};
@@ -41,11 +39,10 @@ use crate::{Answer, Event, Rows, StatementContext, Transaction};
 const ATTEMPTS: usize = 6;
 
 /// The runner of a session. It remembers what the present statement has written.
+#[derive(Default)]
 pub(crate) struct Runner {
-    planner: Planner,
-    /// Whether statements leave kept results.
-    keeps: bool,
-    intake: Intake,
+    pub(crate) planner: Planner,
+    pub(crate) intake: Intake,
     pub(crate) performed: effects::Performed,
     pub(crate) effects: effects::SessionEffects,
     /// The changes of the present statement's parts, whose foreign keys wait for its end.
@@ -81,33 +78,9 @@ struct OwnLoad {
 }
 
 impl Runner {
-    pub(crate) fn new(planner: Planner) -> Self {
-        Self {
-            planner,
-            keeps: true,
-            intake: Intake::default(),
-            performed: Default::default(),
-            effects: Default::default(),
-            postponed: Vec::new(),
-            own_load: None,
-        }
-    }
-
-    pub(crate) const fn planner(&mut self) -> &mut Planner {
-        &mut self.planner
-    }
-
     /// The client of a session in a node, unless that serves HTTP or the PostgreSQL port.
     pub(crate) const fn client(&self) -> Option<&Arc<Client>> {
         self.planner.machine.client()
-    }
-
-    pub(crate) const fn keep_results(&mut self, keeps: bool) {
-        self.keeps = keeps;
-    }
-
-    pub(crate) const fn intake(&self) -> Intake {
-        self.intake
     }
 
     /// Begins a statement, or begins it again, with what it has taken in so far.
@@ -147,7 +120,7 @@ impl Run<'_> {
     /// Calls `prepare` until the catalog has all that it needs. No name is taken from the cache.
     pub(crate) async fn plan<T>(
         &mut self,
-        prepare: impl Fn(&Catalog) -> Result<T, Unprepared>,
+        prepare: &Prepare<'_, T>,
     ) -> Result<(T, Sources), Error> {
         let planned = self.runner.planner.try_plan(self.txn, self.cx, Lookup::Fresh, &[], prepare);
         let (planned, sources) = planned.await?.ok_or_else(not_planned)?;
@@ -188,7 +161,7 @@ impl Run<'_> {
     /// Plans a query that does not run.
     pub(crate) async fn plan_query(&mut self, query: &Query) -> Result<Prepared, Error> {
         let work = work_of(query);
-        Ok(self.plan(|catalog| sql::prepare(PLAN, &work, catalog)).await?.0)
+        Ok(self.plan(&|catalog| sql::prepare(PLAN, &work, catalog)).await?.0)
     }
 
     /// The types of the columns and of the parameters of some work.
@@ -246,7 +219,7 @@ impl Run<'_> {
         for attempt in 0..ATTEMPTS {
             let lookup = if attempt == 0 { Lookup::Cached } else { Lookup::Fresh };
             let names = expected.as_deref().unwrap_or_default();
-            let planned = self.runner.planner.try_plan(self.txn, self.cx, lookup, names, prepare);
+            let planned = self.runner.planner.try_plan(self.txn, self.cx, lookup, names, &prepare);
             let (prepared, mut sources) = planned.await?.ok_or_else(not_planned)?;
             self.note_reads(&prepared.plan, &sources).await?;
             if let Some(outline) = outline.take().filter(|_| expected.is_none()) {

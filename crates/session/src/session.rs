@@ -23,14 +23,14 @@ use tokio::time::Instant;
 use self::block::Block;
 use crate::context::{Cursor, Environment, StatementContext};
 use crate::files::Options;
-use crate::files::finder::{Finder, OwnFiles};
+use crate::files::finder::Finder;
 use crate::files::machine::Machine;
 use crate::listener::{Event, Listener};
 use crate::remote::Remote;
 use crate::shared::{Shared, running};
 use crate::statements::execute;
 use crate::statements::queries::BEGINS_AGAIN;
-use crate::{Answer, Planner, Port, Run, Runner, Script, Transaction};
+use crate::{Answer, Port, Run, Runner, Script, Transaction};
 
 /// Runs statements, each in a transaction of its own unless it follows `BEGIN`.
 pub struct Session {
@@ -73,37 +73,31 @@ impl Session {
         options: Options,
     ) -> Self {
         let remote = Remote::new(port, Arc::clone(&shared), options.temporary.clone());
-        Self::on(Transaction::new(Some(remote), shared), finder, options)
+        Self::on(Transaction::new(Some(remote), shared), options).finding(finder)
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
-        Self::on(Transaction::new(None, Arc::default()), Arc::new(OwnFiles), options)
+        Self::on(Transaction::new(None, Arc::default()), options)
     }
 
-    fn on(txn: Transaction, finder: Arc<dyn Finder>, options: Options) -> Self {
+    fn on(txn: Transaction, options: Options) -> Self {
         let env = Environment { options, ..Environment::default() };
-        Self {
-            env,
-            txn,
-            runner: Runner::new(Planner::new(finder)),
-            block: None,
-            has_preferences: false,
-        }
+        Self { env, txn, runner: Runner::default(), block: None, has_preferences: false }
     }
 
     /// Gives the session another way to its files.
     #[must_use]
     pub fn finding(mut self, finder: Arc<dyn Finder>) -> Self {
-        self.runner.planner().machine = Machine::own(finder);
+        self.runner.planner.machine = Machine::own(finder);
         self
     }
 
     /// Whether queries and small inserts leave their results under the ids of jobs. By default they do.
     #[must_use]
-    pub fn keeping(mut self, keeps: bool) -> Self {
-        self.runner.keep_results(keeps);
+    pub const fn keeping(mut self, keeps: bool) -> Self {
+        self.env.keeps_nothing = !keeps;
         self
     }
 
@@ -156,9 +150,9 @@ impl Session {
     }
 
     /// Whether a statement has named files, or the options say how to read files.
-    pub fn concerns_files(&mut self) -> bool {
+    pub fn concerns_files(&self) -> bool {
         let Options { types, read, .. } = &self.env.options;
-        self.runner.planner().seen.has_files || !types.is_empty() || !read.is_empty()
+        self.runner.planner.seen.has_files || !types.is_empty() || !read.is_empty()
     }
 
     /// Sets the values of `$1`, `$2` and so on.
@@ -195,7 +189,7 @@ impl Session {
             let message = "--detach needs a cluster: name its profile with --cluster";
             return Err(Error::bad_input(message.to_owned()));
         }
-        self.runner.planner().machine.drop_downloads();
+        self.runner.planner.machine.drop_downloads();
         // Nobody is left to begin a detached job again.
         let depth = if self.env.options.detach { Depth::AllRows } else { Depth::Sample };
         let (owner, shared) = (self.txn.me(), Arc::clone(self.txn.shared()));
@@ -212,7 +206,7 @@ impl Session {
         }
         let answer = answer.map_err(|error| self.txn.censored(error));
         self.env.input = None;
-        self.runner.planner().machine.drop_downloads();
+        self.runner.planner.machine.drop_downloads();
         self.txn.end_statement();
         answer
     }
@@ -233,7 +227,7 @@ impl Session {
 
     /// Runs a statement in the present transaction, and once more if it has guessed a type wrongly.
     async fn run(&mut self, call: Call<'_>) -> Result<Answer, Error> {
-        let intake = self.runner.intake();
+        let intake = self.runner.intake;
         match self.dispatch(call).await {
             Err(error) if error.code() == SqlState::WRONG_GUESS => {
                 let error = self.runner.give_up(&mut self.txn, error).await;

@@ -9,13 +9,19 @@ use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
-use super::finder::Finder;
+use super::finder::{Finder, OwnFiles};
 use super::pipes::Pipes;
 use crate::client::{Client, Question};
 
 pub(crate) enum Machine {
     Own(Arc<dyn Finder>, Pipes),
     Client(Arc<Client>),
+}
+
+impl Default for Machine {
+    fn default() -> Self {
+        Self::own(Arc::new(OwnFiles))
+    }
 }
 
 impl Machine {

@@ -36,7 +36,7 @@ impl Run<'_> {
         }
         let purpose = purpose_of(self.txn, &ready.prepared.plan, keeps, is_explain(self.cx));
         let plan = &ready.prepared.plan;
-        if !self.runner.keeps
+        if self.cx.env.keeps_nothing
             && !self.cx.is_aside
             && !plan.tables().is_empty()
             && plan.write().is_none()
@@ -65,7 +65,7 @@ impl Run<'_> {
             Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
         );
         let may_own = self.txn.port().is_some_and(|port| port.caller().may(Right::Submit).is_ok());
-        self.runner.keeps
+        !self.cx.env.keeps_nothing
             && is_query
             && may_own
             && !self.txn.is_veiled()

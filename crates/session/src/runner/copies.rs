@@ -16,7 +16,6 @@ use cortado_sdk::{Error, blocking};
 use super::ready::Ready;
 use crate::client::Question;
 use crate::context::work::{PLAN, all_of, columns_of, prepare_again, unrounded};
-use crate::files::finder::OwnFiles;
 use crate::files::machine::Machine;
 use crate::files::scratch::TemporaryFiles;
 use crate::files::staging;
@@ -72,7 +71,7 @@ impl Run<'_> {
         }
         let staging =
             Staging::of(self.cx.folder(), files.map(|root| &**root), views, Some(port)).await?;
-        let own = Machine::own(Arc::new(OwnFiles));
+        let own = Machine::default();
         let machine = if machine.client().is_some() { &own } else { machine };
         let job = Job::new(prepared, staging.path.clone(), machine).await?;
         Ok(Job { staging: Some(staging), ..job })

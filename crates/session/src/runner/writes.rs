@@ -61,7 +61,7 @@ impl Run<'_> {
         };
         let work = Work::Write(Box::new(write));
         let kept = first.filter(|_| {
-            self.runner.keeps
+            !cx.env.keeps_nothing
                 && !self.txn.is_veiled()
                 && table.temporary.is_none()
                 && !cx.is_in_block

@@ -8,6 +8,7 @@ use cortado_protocol::ContentHasher;
 use cortado_sdk::Error;
 use serde_json::{Value, json};
 
+use crate::context::Environment;
 use crate::context::input::Input;
 use crate::idempotency::Answers;
 use crate::runner::effects::Performed;
@@ -54,13 +55,37 @@ struct Savepoint {
 pub(super) struct Ran {
     pub(super) script: Script,
     pub(super) at: usize,
-    pub(super) parameters: Vec<Parameter>,
-    pub(super) variables: Variables,
-    pub(super) input: Option<Input>,
+    pub(super) given: Given,
     pub(super) intake: Intake,
-    pub(super) performed: Performed,
     /// JSON, or a hash of its rows.
     pub(super) answer: Value,
+}
+
+/// What a statement has got beside its text, and gets again when it runs again.
+#[derive(Clone)]
+pub(super) struct Given {
+    parameters: Vec<Parameter>,
+    variables: Variables,
+    input: Option<Input>,
+    performed: Performed,
+}
+
+impl Given {
+    pub(super) fn of(env: &Environment, runner: &Runner) -> Self {
+        let (parameters, variables) = (env.options.parameters.clone(), env.variables.clone());
+        Self {
+            parameters,
+            variables,
+            input: env.input.clone(),
+            performed: runner.performed.clone(),
+        }
+    }
+
+    pub(super) fn restore(&self, env: &mut Environment, runner: &mut Runner) {
+        let Self { parameters, variables, input, performed } = self.clone();
+        (env.options.parameters, env.variables) = (parameters, variables);
+        (env.input, runner.performed) = (input, performed);
+    }
 }
 
 impl Block {
@@ -160,11 +185,8 @@ impl Block {
             self.ran.push(Ran {
                 script: cx.script.clone(),
                 at: cx.at,
-                parameters: cx.env.options.parameters.clone(),
-                variables: cx.env.variables.clone(),
-                input: cx.env.input.clone(),
-                intake: runner.intake(),
-                performed: runner.performed.clone(),
+                given: Given::of(cx.env, runner),
+                intake: runner.intake,
                 answer: fingerprint(answer)?,
             });
         }

@@ -18,7 +18,7 @@ use crate::Answer;
 use crate::listener::Notices;
 use crate::runner::Intake;
 use crate::shared::group::{Lead, Outcome, Queue, Subject, Turn};
-use crate::statements::tables::compaction::squash_parts;
+use crate::statements::tables::compaction::{compact_crowded, squash_parts};
 
 /// Most groups that a transaction joins.
 const ATTEMPTS: usize = 8;
@@ -114,7 +114,7 @@ impl Session {
             match next {
                 Ok(Next::Answer(answer, crowded)) => {
                     notices.pass_on(call.listener);
-                    self.after_commit(call, crowded).await;
+                    compact_crowded(&mut self.lend(call), crowded).await;
                     return Ok(Some(answer));
                 }
                 Ok(Next::Again) => {}

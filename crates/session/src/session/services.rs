@@ -18,6 +18,7 @@ use super::{Call, Session};
 use crate::context::input::InputWriter;
 use crate::planner::pins::pin_views;
 use crate::results::rows::RowsWriter;
+use crate::runner::Run;
 use crate::statements::description::{describe_statement, input_writer};
 use crate::statements::notes::move_notes;
 use crate::statements::queries::{Planned, plan_reports};
@@ -37,6 +38,11 @@ use cortado_rights::Rights;
 static NO_SCRIPT: LazyLock<Script> = LazyLock::new(Script::default);
 
 impl Session {
+    /// A run that no statement has asked for, and that tells nobody of its steps.
+    fn upkeep(&mut self) -> Run<'_> {
+        self.lend(Call::silent(&NO_SCRIPT, 0))
+    }
+
     /// The names of the tables, streams and views, and of the columns that statements have met.
     ///
     /// # Errors
@@ -46,7 +52,7 @@ impl Session {
             self.txn.begin_statement();
             let names = self.txn.names().await;
             self.end_unless_in_block();
-            Ok(names?.into_iter().chain(self.runner.planner().known_columns().cloned()).collect())
+            Ok(names?.into_iter().chain(self.runner.planner.known_columns().cloned()).collect())
         })
     }
 
@@ -191,9 +197,7 @@ impl Session {
     /// # Errors
     /// Like [`Requests::ask`](crate::Requests::ask).
     pub fn table_of_job(&mut self, job: JobId) -> Reply<'_, Option<String>> {
-        Box::pin(
-            async move { table_of_job(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), job).await },
-        )
+        Box::pin(async move { table_of_job(&mut self.upkeep(), job).await })
     }
 
     /// Deletes a job that has ended, with its result.
@@ -224,7 +228,7 @@ impl Session {
     /// # Errors
     /// Like [`Session::execute`]. The table keeps its rows in any case.
     pub fn compact(&mut self, table: JobId) -> Reply<'_, ()> {
-        Box::pin(async move { compact(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), table).await })
+        Box::pin(async move { compact(&mut self.upkeep(), table).await })
     }
 
     /// Pins the plain views that follow names, as those of release 0.2.0 do, to what these names mean now. `settled` keeps
@@ -241,9 +245,7 @@ impl Session {
     /// # Errors
     /// Like [`Session::execute`]. The notes are kept in any case.
     pub fn move_notes(&mut self, more_than: usize) -> Reply<'_, ()> {
-        Box::pin(
-            async move { move_notes(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), more_than).await },
-        )
+        Box::pin(async move { move_notes(&mut self.upkeep(), more_than).await })
     }
 
     /// What the caller may do with the streams, by the present grants.
@@ -355,12 +357,9 @@ impl Session {
     /// With the code of a failed serialization if it has changed since.
     pub fn export<'a>(&'a mut self, object: &'a Object) -> Reply<'a, Object> {
         Box::pin(async move {
-            match object.kind {
-                _ if object.owner == RIGHTS.0 => self.txn.object(object.id, &Keys::NONE).await,
-                ObjectKind::Table => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
-                ObjectKind::View | ObjectKind::Snapshot => {
-                    self.txn.object(object.id, &Keys::NONE).await
-                }
+            match object.kind == ObjectKind::Table && object.owner != RIGHTS.0 {
+                true => Ok(self.txn.table(object.id, &Keys::NONE).await?.object()),
+                false => self.txn.object(object.id, &Keys::NONE).await,
             }
         })
     }
@@ -380,7 +379,7 @@ impl Session {
     /// table does not fit one that it references.
     pub fn import(&mut self, all: Import) -> Reply<'_, Vec<String>> {
         Box::pin(async move {
-            let warnings = import(&mut self.lend(Call::silent(&NO_SCRIPT, 0)), all).await;
+            let warnings = import(&mut self.upkeep(), all).await;
             self.txn.end();
             warnings
         })

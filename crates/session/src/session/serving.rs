@@ -18,7 +18,7 @@ impl Session {
     /// Makes it the session of a client, which has its files.
     #[must_use]
     pub fn serving(mut self, client: Arc<Client>) -> Self {
-        self.runner.planner().machine = Machine::Client(client);
+        self.runner.planner.machine = Machine::Client(client);
         self
     }
 
@@ -30,8 +30,7 @@ impl Session {
         let Preferences { max_rejects, keeps_nothing, is_open_ended, dialect, idempotency_key } =
             preferences.clone();
         (self.env.max_rejects, self.env.idempotency_key) = (max_rejects, idempotency_key);
-        self.runner.keep_results(!keeps_nothing);
-        self.runner.planner().is_open_ended = is_open_ended;
+        (self.env.keeps_nothing, self.env.is_open_ended) = (keeps_nothing, is_open_ended);
         if !std::mem::replace(&mut self.has_preferences, true) && dialect.is_some() {
             let dialect = Assigned::new("dialect", dialect.as_deref())?;
             self.env.variables.set(dialect, Lifetime::Initial);
@@ -72,11 +71,11 @@ impl Session {
         Returned { outcome: Err(why.into()), standing: self.standing(), rows: None }
     }
 
-    pub(crate) fn standing(&mut self) -> Standing {
+    pub(crate) fn standing(&self) -> Standing {
         let all = self.env.variables.all();
         let kept = (self.block.is_none() && self.has_preferences).then(|| Kept {
             variables: all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            seen: self.runner.planner().seen.clone(),
+            seen: self.runner.planner.seen.clone(),
             numbers: self.runner.effects.current.clone().into_iter().collect(),
             last_sequence: self.runner.effects.last,
         });
@@ -107,7 +106,7 @@ impl Session {
                 self.env.variables.set(assigned, Lifetime::Session);
             }
         }
-        self.runner.planner().seen = seen;
+        self.runner.planner.seen = seen;
         (self.runner.effects.current, self.runner.effects.last) =
             (numbers.into_iter().collect(), last_sequence);
         Ok(())

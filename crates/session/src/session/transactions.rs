@@ -9,7 +9,7 @@ use cortado_protocol::job::{JobState, JobStatus};
 use cortado_sdk::{Error, Reply};
 use futures_util::future::OptionFuture;
 
-use super::block::{Block, fingerprint};
+use super::block::{Block, Given, fingerprint};
 use super::{Call, Session};
 use crate::idempotency::{Answers, check_repeatable, recall, remember};
 use crate::remote::catalog::unknown_outcome;
@@ -134,19 +134,15 @@ impl Session {
             if !attempts.again(&mut self.txn, error).await? {
                 // Its job may have reported a complete result.
                 let has_failed = error.is_some_and(|error| !matches!(error, Error::Unreachable(_)));
-                if has_failed && self.runner.intake().files != 0 {
+                if has_failed && self.runner.intake.files != 0 {
                     call.listener.tell(Event::Note("the statement has stored none of these rows"));
                 }
                 let (answer, crowded) = outcome?;
-                self.after_commit(call, crowded).await;
+                compact_crowded(&mut self.lend(call), crowded).await;
                 return Ok(answer);
             }
             call.listener.tell(Event::Again);
         }
-    }
-
-    pub(super) async fn after_commit(&mut self, call: Call<'_>, crowded: Vec<JobId>) {
-        compact_crowded(&mut self.lend(call), crowded).await;
     }
 
     /// Also returns the tables whose compaction is behind.
@@ -216,24 +212,14 @@ impl Session {
     async fn run_at_later_moment(&mut self, call: Call<'_>) -> Result<Answer, Error> {
         let (mut block, mut attempts) =
             (self.block.take().unwrap_or_default(), Attempts::new(false));
-        let given = (
-            self.env.options.parameters.clone(),
-            self.env.variables.clone(),
-            self.env.input.clone(),
-            self.runner.performed.clone(),
-        );
+        let given = Given::of(&self.env, &self.runner);
         let mut outcome = Err(Error::stale());
         self.block = Some(block.stand_in());
         while outcome.as_ref().is_err_and(Error::is_stale)
             && attempts.again(&mut self.txn, outcome.as_ref().err()).await?
         {
             let is_same = if block.is_recalled() { Ok(true) } else { self.replay(&block).await };
-            (
-                self.env.options.parameters,
-                self.env.variables,
-                self.env.input,
-                self.runner.performed,
-            ) = given.clone();
+            given.restore(&mut self.env, &mut self.runner);
             self.runner.begin_statement(Intake::default());
             outcome = match is_same {
                 Ok(true) => self.run(call).await,
@@ -262,7 +248,7 @@ impl Session {
         self.env.variables = if crowded.is_ok() { variables } else { block.variables };
         self.env.variables.end(Lifetime::Transaction);
         self.txn.end();
-        self.after_commit(call, crowded?).await;
+        compact_crowded(&mut self.lend(call), crowded?).await;
         Ok(Answer::Committed)
     }
 
@@ -316,14 +302,11 @@ impl Session {
         let Some(statements) = block.repeatable() else { return Ok(false) };
         self.block = Some(block.stand_in());
         for ran in statements {
-            self.runner.performed.clone_from(&ran.performed);
+            ran.given.restore(&mut self.env, &mut self.runner);
             self.runner.begin_statement(Intake { files: 0, ..ran.intake });
-            (self.env.options.parameters, self.env.variables, self.env.input) =
-                (ran.parameters.clone(), ran.variables.clone(), ran.input.clone());
             match self.run(Call::silent(&ran.script, ran.at)).await {
                 Ok(answer)
-                    if fingerprint(&answer)? == ran.answer
-                        && self.runner.intake() == ran.intake =>
+                    if fingerprint(&answer)? == ran.answer && self.runner.intake == ran.intake =>
                 {
                     self.txn.drop_unlisted()
                 }

@@ -76,7 +76,7 @@ async fn find_readers(
         let work = work_of(&all_of(&full_name));
         let prepare = |catalog: &Catalog| sql::prepare(PLAN, &work, catalog);
         let outer = run.txn.inspect().await?;
-        let planned = run.aside().plan(prepare).await;
+        let planned = run.aside().plan(&prepare).await;
         run.txn.act_as_before(outer);
         let found = match planned {
             // It can't be read as it is.

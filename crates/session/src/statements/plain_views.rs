@@ -37,7 +37,7 @@ pub(super) async fn create_plain_view(
         }
         prepared => prepared,
     };
-    let (prepared, mut sources) = run.plan(prepare).await?;
+    let (prepared, mut sources) = run.plan(&prepare).await?;
     if is_temporary {
         let own = sources.catalog.stored.keys().chain(sources.catalog.queries.keys());
         for (key, bare) in own.filter_map(|key| Some((key, key.strip_prefix(TEMPORARY)?))) {

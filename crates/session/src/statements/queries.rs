@@ -59,7 +59,7 @@ pub(crate) async fn plan_reports(run: &mut Run<'_>, name: &str) -> Result<Planne
     }
     let ready = run.ready(name, Work::Reports(reports)).await?;
     ready.check_public()?;
-    if run.runner.planner().seen.has_copies {
+    if run.runner.planner.seen.has_copies {
         let message = "only `cortado sql` reads pipes and S3; write the input into a file";
         return Err(refused(message.to_owned(), None));
     }
@@ -94,7 +94,7 @@ pub(super) async fn describe_query(run: &mut Run<'_>, query: &Query) -> Result<A
         sure.remarks.values_mut().for_each(|remarks| remarks.doubts.clear());
         sql::prepare(PLAN, &work, &sure)
     };
-    let (prepared, sources) = run.plan(prepare).await?;
+    let (prepared, sources) = run.plan(&prepare).await?;
     for doubt in sources.catalog.remarks.values().flat_map(|remarks| &remarks.doubts) {
         run.cx.warn(&doubt.message);
     }

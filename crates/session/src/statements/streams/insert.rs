@@ -150,7 +150,7 @@ async fn as_copy(
         return Ok(EventForm::of(&from.schema(&*port).await?).fits(schema).then_some(whole));
     }
     let work = work_of(&whole);
-    let (_, sources) = Box::pin(run.plan(|catalog| describe(&work, catalog))).await?;
+    let (_, sources) = Box::pin(run.plan(&|catalog| describe(&work, catalog))).await?;
     let Some(member) = sources.copied.filter(|member| member.kind == Kind::Stream) else {
         return Ok(None);
     };

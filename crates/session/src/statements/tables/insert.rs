@@ -184,7 +184,7 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
 }
 
 fn detached_or(run: &Run<'_>, answer: Answer) -> Answer {
-    let load = run.runner.intake().load.filter(|_| run.cx.env.options.detach);
+    let load = run.runner.intake.load.filter(|_| run.cx.env.options.detach);
     load.map_or(answer, |load| Answer::Detached(load.job()))
 }
 
@@ -338,12 +338,12 @@ async fn try_load(
     let work = Work::Load(target.clone(), query.clone());
     let prepare = |catalog: &Catalog| sql::prepare(&target.name, &work, catalog);
     let planned =
-        run.runner.planner().try_plan(run.txn, run.cx, Lookup::Fresh, &[], prepare).await?;
+        run.runner.planner.try_plan(run.txn, run.cx, Lookup::Fresh, &[], &prepare).await?;
     let Some((prepared, sources)) = planned else { return Ok(None) };
     if prepared.plan.misfits().any(|misfit| is_refused(run.cx, misfit)) {
         return Ok(None);
     }
-    let mut job = Job::new(prepared, sources.root, &run.runner.planner().machine).await?;
+    let mut job = Job::new(prepared, sources.root, &run.runner.planner.machine).await?;
     let mut purpose = Purpose::Create;
     if !table.columns.is_empty() {
         job.owner.clone_from(&table.owner);

@@ -17,7 +17,7 @@ pub(super) async fn draft_view(
     run: &mut Run<'_>,
     query: &Query,
 ) -> Result<(Draft, StreamSource), Error> {
-    let (draft, mut sources) = run.plan(|catalog| Draft::new(query, catalog)).await?;
+    let (draft, mut sources) = run.plan(&|catalog| Draft::new(query, catalog)).await?;
     check_lasting(&sources)?;
     if sources.has_private {
         let message =
