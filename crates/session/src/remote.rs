@@ -32,7 +32,7 @@ use crate::port::Port;
 use crate::shared::{Reach, Shared, round_time};
 use crate::tables::Listed;
 use crate::terms::{self, Terms};
-use crate::views::named::OpenView;
+use crate::views::named::NamedView;
 
 /// How long a statement waits for a snapshot that it may not need.
 const GUESS_TIME: Duration = Duration::from_secs(1);
@@ -116,7 +116,7 @@ impl Remote {
     /// The same for a look-up that will probably read a view. One round gives the list, and a snapshot for keys of that view.
     pub(crate) async fn begin_with(
         &mut self,
-        OpenView { stream, id, .. }: &OpenView,
+        NamedView { stream, id, .. }: &NamedView,
     ) -> Result<(Listed, Option<Arc<Snapshot>>), Error> {
         self.terms().await?;
         let Self { port, shared, catalog, .. } = self;

@@ -53,7 +53,9 @@ async fn unmatched_events(
     open: &OpenView,
 ) -> Result<Vec<FailedEvents>, Error> {
     let port = Arc::clone(&txn.remote()?.port);
-    match requests::ask(&*port, open.stream.job(), ViewRequest::Unmatched(open.id)).await? {
+    match requests::ask(&*port, open.named.stream.job(), ViewRequest::Unmatched(open.named.id))
+        .await?
+    {
         Some((ViewResponse::Unmatched(events), _)) => Ok(events),
         Some(_) => Err(Error::unexpected()),
         None => Err(Error::stale()),
@@ -78,7 +80,7 @@ async fn table_of_keeper(
     name: &str,
     view: &OpenView,
 ) -> Result<Option<StoredTable>, Error> {
-    let (access, view) = (txn.access().await?, view.target());
+    let (access, view) = (txn.access().await?, view.named.target());
     let outer = match access.keeps(view) {
         true => None,
         false => Some(txn.act_as(Principal::definer(view.keeper, false)).await?),

@@ -17,13 +17,13 @@ use crate::views::named::OpenView;
 /// Fails if a row in this range may lack an event for which the view's query has failed.
 pub(crate) fn check_whole(
     name: &str,
-    OpenView { id, view, .. }: &OpenView,
+    OpenView { named, view, .. }: &OpenView,
     snapshot: &Snapshot,
     range: &KeyRange,
 ) -> Result<(), Error> {
-    let mut all = snapshot.failed.get(id).into_iter().flatten();
+    let mut all = snapshot.failed.get(&named.id).into_iter().flatten();
     let Some(failed) = all.find(|failed| is_read(view, range, failed)) else { return Ok(()) };
-    let status = snapshot.views.iter().find(|status| status.id == *id);
+    let status = snapshot.views.iter().find(|status| status.id == named.id);
     let why = status.and_then(|status| status.error.as_deref()).unwrap_or("its query has failed");
     let (start, end) = (failed.times.start, time_text(failed.times.end));
     let (times, advice) = match start {

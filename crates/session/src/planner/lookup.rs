@@ -185,18 +185,18 @@ pub(crate) async fn add_cached(
         return Ok(false);
     };
     let is_meant = |open: &Arc<OpenView>| {
-        lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == open.name_id())
+        lookup == Lookup::Cached && pinned.is_none_or(|pinned| pinned == open.named.name_id())
     };
     let Some(view) = txn.shared().views.get(port.caller(), name).filter(is_meant) else {
         txn.shared().views.forget(port.caller(), name);
         return Ok(false);
     };
-    let (caller, target) = (port.caller(), view.target());
+    let (caller, target) = (port.caller(), view.named.target());
     let needs_rights = sources.delegated.contains_key(key)
         || !caller.sees(target.keeper)
         || caller.role == Role::Client;
     if needs_rights {
-        let is_found = |found: Relation| matches!(found, Relation::View(found) if found.name_id() == view.name_id());
+        let is_found = |found: Relation| matches!(found, Relation::View(found) if found.name_id() == view.named.name_id());
         if pinned.is_none() && !txn.relation(name).await?.is_some_and(is_found) {
             return Ok(false);
         }
@@ -228,16 +228,17 @@ async fn add_materialized(
         if view_name(name) != name {
             txn.access().await?.check_owner(named.target())?;
         }
-        opened = named.open(&*port).await?.map(|view| (named, view));
+        opened = named.open(&*port).await?;
         if opened.is_some() {
             break;
         }
         txn.remote()?.forget_streams();
     }
-    let Some((named, view)) = opened else { return Ok(false) };
+    let Some(view) = opened else { return Ok(false) };
+    let named = &view.named;
     let full_name = if name == named.name() { named.full_name() } else { name.to_owned() };
     sources.full_names.insert(key.to_owned(), full_name);
-    if view.stream.is_running() && view_name(name) == name && named.is_called(name) {
+    if named.stream.is_running() && view_name(name) == name && named.is_called(name) {
         txn.shared().views.insert(port.caller(), name, Arc::clone(&view));
     }
     add_view(sources, key, view);

@@ -235,6 +235,6 @@ pub(super) fn why_gone(name: &str) -> Option<String> {
 pub(crate) fn pins_of(sources: &Sources) -> BTreeMap<String, NameId> {
     let streams =
         sources.streams.iter().map(|(name, source)| (name.clone(), source.stream.listed.id));
-    let views = sources.views.iter().map(|(name, view)| (name.clone(), view.name_id()));
+    let views = sources.views.iter().map(|(name, view)| (name.clone(), view.named.name_id()));
     streams.chain(views).filter(|(key, _)| !sources.delegated.contains_key(key)).collect()
 }

@@ -160,7 +160,7 @@ impl Sources {
     /// The streams that are named, or whose views are.
     pub(crate) fn all_streams(&self) -> BTreeMap<JobId, NamedStream> {
         let named = self.streams.values().map(|source| &source.stream);
-        let all = named.chain(self.views.values().map(|view| &view.stream));
+        let all = named.chain(self.views.values().map(|view| &view.named.stream));
         all.map(|stream| (stream.job(), stream.clone())).collect()
     }
 
@@ -173,7 +173,7 @@ impl Sources {
         ranges: &Ranges,
         rows: ViewRows,
     ) -> Result<Option<Read>, Error> {
-        self.views.values().try_for_each(|view| txn.check_views_of(view.stream.job()))?;
+        self.views.values().try_for_each(|view| txn.check_views_of(view.named.stream.job()))?;
         if cx.needs_one_moment() {
             txn.pin(&self.all_streams()).await?;
         }
@@ -250,7 +250,7 @@ impl Sources {
         stream: &NamedStream,
         reach: &Reach,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
-        let wanted: Vec<_> = self.views_of(stream.job()).map(|(_, view)| view.id).collect();
+        let wanted: Vec<_> = self.views_of(stream.job()).map(|(_, view)| view.named.id).collect();
         let snapshot = txn.cut(stream, &wanted, reach, cx.listener).await?;
         Ok(snapshot.filter(|snapshot| self.fits(stream.job(), snapshot)))
     }
@@ -280,7 +280,7 @@ impl Sources {
         for (name, view) in &self.views {
             let Some(range) = ranges.keys(name).cloned() else { continue };
             let is_scanned = !ranges.is_by_key(name);
-            let first = PageRequest { snapshot, view: view.id, range, from: Vec::new() };
+            let first = PageRequest { snapshot, view: view.named.id, range, from: Vec::new() };
             let Some((ViewResponse::Shards(Some(shards)), _)) =
                 requests::ask(&*port, job, ViewRequest::Shards(first)).await?
             else {
@@ -323,7 +323,7 @@ impl Sources {
                 continue;
             };
             let first =
-                PageRequest { snapshot: snapshot.id, view: view.id, range, from: Vec::new() };
+                PageRequest { snapshot: snapshot.id, view: view.named.id, range, from: Vec::new() };
             let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
             let read = (0..view.view.columns().len()).filter(|at| ranges.has_column(name, *at));
             let read = Some(read.collect());
@@ -337,7 +337,7 @@ impl Sources {
     }
 
     fn views_of(&self, job: JobId) -> impl Iterator<Item = (&String, &Arc<OpenView>)> + Send {
-        self.views.iter().filter(move |(_, view)| view.stream.job() == job)
+        self.views.iter().filter(move |(_, view)| view.named.stream.job() == job)
     }
 
     fn events_of(&self, job: JobId) -> Option<&StreamSource> {
@@ -363,7 +363,7 @@ impl Sources {
             table.cut = snapshot.into();
         }
         for (name, table) in &mut self.catalog.views {
-            if self.views.get(name).is_some_and(|view| view.stream.job() == job) {
+            if self.views.get(name).is_some_and(|view| view.named.stream.job() == job) {
                 table.cut = snapshot.into();
             }
         }
@@ -419,13 +419,13 @@ impl Sources {
 /// Sentences about what some rows of a view lack.
 pub(crate) fn lacks_of_view(
     name: &str,
-    OpenView { id, view, .. }: &OpenView,
+    OpenView { named, view, .. }: &OpenView,
     snapshot: &Snapshot,
     range: &KeyRange,
 ) -> Vec<String> {
-    let status = snapshot.views.iter().filter(|status| status.id == *id);
+    let status = snapshot.views.iter().filter(|status| status.id == named.id);
     let gaps = status.flat_map(|status| gaps::of_view(name, view, status, range));
-    let unknown = snapshot.unknown.get(id).into_iter().flatten();
+    let unknown = snapshot.unknown.get(&named.id).into_iter().flatten();
     let unknown = unknown.filter_map(|columns| gaps::of_columns(name, view, columns, range));
     gaps.chain(unknown).chain(late::of_view(name, view, range, snapshot)).collect()
 }

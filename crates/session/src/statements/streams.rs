@@ -26,7 +26,6 @@ use super::names::{
     warn_if_hidden,
 };
 use super::views::retype::widen_views;
-use super::views::successors::ChangedView;
 use crate::planner::pins::pin_views;
 use crate::planner::sources::EVENTS_OF;
 use crate::streams::{self, NewStream, Started};
@@ -117,7 +116,7 @@ pub(super) async fn alter_stream(
     let (schema, set) = stream.typed_schema(&*port).await?;
     let mut views = Vec::new();
     for named in directory.views_of(stream.job()) {
-        views.extend(named.open(&*port).await?.map(|open| ChangedView { named, open }));
+        views.extend(named.open(&*port).await?);
     }
     if let StreamChange::Retype { column, .. } = change {
         let files = cortado_stream::alter(&schema.plan, &schema.files, change, &[], i64::MIN);
@@ -131,7 +130,7 @@ pub(super) async fn alter_stream(
         }
     }
     let names = Vec::from_iter(views.iter().map(|view| view.named.name()));
-    let inputs = views.iter().map(|changed| changed.open.view.inputs());
+    let inputs = views.iter().map(|open| open.view.inputs());
     let readers: Vec<_> = names.iter().map(String::as_str).zip(inputs).collect();
     let has_horizon = matches!(change, StreamChange::Set(options) if options.iter().any(|option| option.key == "horizon"));
     let from_ms = if has_horizon { time_after_all(run, name).await? } else { i64::MIN };

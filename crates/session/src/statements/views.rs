@@ -156,7 +156,7 @@ async fn materialized_views(run: &mut Run<'_>) -> Result<Vec<Vec<Option<String>>
         };
         warn_if_hidden(run, &named.name(), named.name_id()).await?;
         let cached = run.txn.shared().views.get(port.caller(), &named.name());
-        let open = match cached.filter(|open| open.name_id() == named.name_id()) {
+        let open = match cached.filter(|open| open.named.name_id() == named.name_id()) {
             None => named.open(&*port).await?,
             cached => cached,
         };

@@ -20,7 +20,7 @@ use crate::remote::snapshots;
 use crate::shared::Reach;
 use crate::streams::outbox;
 use crate::tables::is_running;
-use crate::views::named::{NamedStream, OpenView};
+use crate::views::named::{NamedStream, NamedView};
 
 impl Transaction {
     /// Lists the catalog, and pins the streams that were ahead of the last attempt.
@@ -40,7 +40,7 @@ impl Transaction {
     }
 
     /// Lists the catalog for a look-up, and takes the cut of the view that it will probably read in the same round.
-    pub(crate) async fn begin_look_up(&mut self, view: &OpenView) -> Result<(), Error> {
+    pub(crate) async fn begin_look_up(&mut self, view: &NamedView) -> Result<(), Error> {
         if self.catalog.is_none() && self.contended.is_empty() {
             let (listed, snapshot) = self.remote()?.begin_with(view).await?;
             self.begin_at(listed);

@@ -53,23 +53,10 @@ pub(crate) struct NamedView {
 /// A view with its compiled definition.
 #[derive(Debug)]
 pub(crate) struct OpenView {
-    pub(crate) stream: NamedStream,
-    pub(crate) id: ViewId,
-    /// See [`NamedView::bare`].
-    bare: String,
+    pub(crate) named: NamedView,
     pub(crate) view: View,
     /// The length of its definition.
     pub(crate) bytes: usize,
-}
-
-impl OpenView {
-    pub(crate) fn target(&self) -> Target<'_> {
-        self.stream.target_of(&self.bare)
-    }
-
-    pub(crate) fn name_id(&self) -> NameId {
-        NameId { stream: self.stream.job(), view: Some(self.id) }
-    }
 }
 
 impl NamedStream {
@@ -214,22 +201,15 @@ impl NamedView {
         &self,
         cluster: &dyn Requests,
     ) -> Result<Option<Arc<OpenView>>, Error> {
-        let (stream, id) = (self.stream.clone(), self.id);
-        let definition =
-            match views::ask(cluster, stream.job(), ViewRequest::Definition(id)).await? {
-                Some((ViewResponse::Definition, definition)) => definition,
-                Some(_) => return Err(Error::unexpected()),
-                None => return Ok(None),
-            };
+        let request = ViewRequest::Definition(self.id);
+        let definition = match views::ask(cluster, self.stream.job(), request).await? {
+            Some((ViewResponse::Definition, definition)) => definition,
+            Some(_) => return Err(Error::unexpected()),
+            None => return Ok(None),
+        };
         let view = View::open(&definition)
             .map_err(|why| unreadable("view", &self.name(), &why.message))?;
-        Ok(Some(Arc::new(OpenView {
-            stream,
-            id,
-            bare: self.bare.clone(),
-            view,
-            bytes: definition.len(),
-        })))
+        Ok(Some(Arc::new(OpenView { named: self.clone(), view, bytes: definition.len() })))
     }
 }
 

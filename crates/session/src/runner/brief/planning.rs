@@ -84,7 +84,7 @@ impl Run<'_> {
         let known = shared.briefs.get(key);
         let last_view = known.as_ref().and_then(|known| lock(&known.view).upgrade());
         if let Some(view) = last_view.filter(|_| scope != Scope::Step) {
-            Box::pin(self.txn.begin_look_up(&view)).await?;
+            Box::pin(self.txn.begin_look_up(&view.named)).await?;
         }
         let mut names = Vec::new();
         for name in known.iter().flat_map(|known| &known.names) {

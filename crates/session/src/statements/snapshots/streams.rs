@@ -54,9 +54,9 @@ pub(super) async fn copy_stream(
     let (mut views, time) =
         (Vec::new(), sources.catalog.streams.get(&id).and_then(|table| table.time.clone()));
     for named in directory.views_of(job) {
-        views.push((named.open(&*port).await?.ok_or_else(Error::stale)?, named));
+        views.push(named.open(&*port).await?.ok_or_else(Error::stale)?);
     }
-    let wanted = Vec::from_iter(views.iter().map(|(open, _)| open.id));
+    let wanted = Vec::from_iter(views.iter().map(|open| open.named.id));
     let cut = run.txn.cut(stream, &wanted, &Reach::Times(ALL_TIMES), run.cx.listener).await?;
     let cut = cut.filter(|cut| sources.fits(job, cut)).ok_or_else(Error::stale)?;
     sources.set_cut(job, &cut);
@@ -89,7 +89,8 @@ pub(super) async fn copy_stream(
     let of_events = Member { events: form, ..member(Kind::Stream, id, names, warnings) };
     let events = by_months(run, events, time.as_deref()).await?;
     add_shared(of_events, events, previous, to);
-    for ((open, named), pages) in views.into_iter().zip(pages) {
+    for (open, pages) in views.into_iter().zip(pages) {
+        let named = &open.named;
         let (name, view) = (named.name(), open.view.table(SNAPSHOT_PLAN));
         let has_name = directory.view(&name).is_some_and(|view| view.stream.job() == job);
         let names = has_name.then(|| (&*named.bare, named.full_name()));

@@ -6,18 +6,19 @@ use cortado_protocol::view::FOREVER_MS;
 use cortado_sdk::Error;
 
 use crate::Run;
-use crate::statements::views::successors::ChangedView;
+use crate::views::named::OpenView;
 use crate::views::options;
 
 /// A stream's retention is about to change. A view keeps its windows at least as long as the stream keeps events.
 pub(super) async fn warn_of_dropped_windows(
     run: &mut Run<'_>,
-    views: &[ChangedView],
+    views: &[Arc<OpenView>],
     retentions_ms: [Option<i64>; 2],
 ) -> Result<(), Error> {
     let [old_ms, new_ms] = retentions_ms.map(|ms| ms.unwrap_or(FOREVER_MS).min(FOREVER_MS));
     let port = Arc::clone(&run.txn.remote()?.port);
-    for ChangedView { named: view, open } in views {
+    for open in views {
+        let view = &open.named;
         // A view without a window drops nothing.
         if new_ms >= old_ms || open.view.window_column().is_none() {
             continue;

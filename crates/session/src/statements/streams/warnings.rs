@@ -12,7 +12,7 @@ use crate::planner::copies;
 use crate::planner::sources::lacks_of_view;
 use crate::remote::snapshots;
 use crate::shared::Reach;
-use crate::statements::views::successors::{ChangedView, own_view};
+use crate::statements::views::successors::own_view;
 use crate::views::named::{NamedStream, OpenView};
 use crate::views::{late, requests as views};
 use crate::{Answer, Kind, Run, streams};
@@ -29,10 +29,11 @@ pub(crate) async fn acknowledge_stream(run: &mut Run<'_>, name: &str) -> Result<
 
 /// Ends the warnings of what a view alone lacks.
 pub(crate) async fn acknowledge_view(run: &mut Run<'_>, name: &str) -> Result<Answer, Error> {
-    let Some(ChangedView { named, open }) = own_view(run, name).await? else {
+    let Some(open) = own_view(run, name).await? else {
         return run.txn.undefined(Kind::View, name).await;
     };
     let warnings = |cut: &Snapshot| lacks_of_view(name, &open, cut, &KeyRange::all());
+    let named = &open.named;
     let left = acknowledge(run, &named.stream, Some(&open), warnings).await?;
     if left.late.events() + left.conflicts.open().events() > 0 {
         run.cx.note(&format!(
@@ -52,7 +53,10 @@ async fn acknowledge(
     warnings: impl Fn(&Snapshot) -> Vec<String>,
 ) -> Result<Arc<Snapshot>, Error> {
     let port = Arc::clone(&run.txn.remote()?.port);
-    run.txn.access().await?.check_owner(view.map_or(stream.target(), OpenView::target))?;
+    run.txn
+        .access()
+        .await?
+        .check_owner(view.map_or(stream.target(), |view| view.named.target()))?;
     // Of an ended stream, only the events that fail the rows of a view can be acknowledged.
     if view.is_none() {
         stream.check_running()?;
@@ -61,7 +65,7 @@ async fn acknowledge(
         Some(view) => copies::to_acknowledge(run.txn, view).await?,
         None => Vec::new(),
     };
-    let (wanted, none) = (Vec::from_iter(view.map(|view| view.id)), Reach::Times(0..0));
+    let (wanted, none) = (Vec::from_iter(view.map(|view| view.named.id)), Reach::Times(0..0));
     let look =
         || snapshots::take(&*port, run.txn.shared(), stream, &wanted, &none, run.cx.listener);
     // The gaps come first, so that the caller is told of all that is acknowledged.
@@ -73,17 +77,17 @@ async fn acknowledge(
     let gaps = match view {
         None => (late.all.events() > 0).then_some(Acknowledgement::Late(late.all)),
         Some(view) => of_views
-            .remove(&view.id)
+            .remove(&view.named.id)
             .filter(|gaps| *gaps != ViewGaps::default())
-            .map(|gaps| Acknowledgement::View(view.id, gaps)),
+            .map(|gaps| Acknowledgement::View(view.named.id, gaps)),
     };
     let accept = |all: &[FailedEvents]| {
         let panes =
             all.iter().map(|failed| (failed.times.start, (failed.events, failed.digest))).collect();
         let is_new = all.iter().any(|failed| !failed.is_acknowledged);
-        is_new.then_some(Acknowledgement::Failures(view?.id, panes))
+        is_new.then_some(Acknowledgement::Failures(view?.named.id, panes))
     };
-    let failures = view.and_then(|view| accept(before.failed.get(&view.id)?));
+    let failures = view.and_then(|view| accept(before.failed.get(&view.named.id)?));
     let partnerless = accept(&unmatched);
     let conflicts = (view.is_none() && before.conflicts.open().events() > 0)
         .then(|| Acknowledgement::Conflicts(before.conflicts.all.clone()));

@@ -12,9 +12,10 @@ use cortado_protocol::view::{ViewOptions, ViewRequest};
 use cortado_sdk::Error;
 
 use super::definition::{check_frozen, define_view, draft_view};
-use super::successors::{ChangedView, Successor, changed_view, check_webhook, install_successor};
+use super::successors::{Successor, changed_view, check_webhook, install_successor};
 use crate::statements::dependents::{NewColumns, check_readers, pin_readers};
 use crate::statements::names::{check_new_name, claim_name};
+use crate::views::named::OpenView;
 use crate::views::{options, requests};
 use crate::{Answer, Kind, Run, StatementContext};
 
@@ -49,7 +50,7 @@ pub(crate) async fn alter_view(
         }
         ViewChange::Refresh => {
             let access = run.txn.access().await?;
-            let mut joined = old.open.view.joined_tables().into_iter();
+            let mut joined = old.view.joined_tables().into_iter();
             if !access.keeps(named.target())
                 && let Some(table) = joined.find(|table| !table.contains(['.', ':']))
             {
@@ -59,12 +60,12 @@ pub(crate) async fn alter_view(
                 )));
             }
             // The stream may have another name by now.
-            let query = Query::generated(old.open.view.query().to_owned());
+            let query = Query::generated(old.view.query().to_owned());
             let job = named.stream.job().to_string();
-            let written = old.open.view.stream();
+            let written = old.view.stream();
             let alias = Some((written.strip_prefix(PUBLIC).unwrap_or(written), &*job));
             let as_created =
-                StatementContext { alias, settings: Some(old.open.view.settings()), ..run.cx };
+                StatementContext { alias, settings: Some(old.view.settings()), ..run.cx };
             let (draft, _) = draft_view(&mut run.with(as_created), &query).await?;
             let definition = define_view(run, draft).await?;
             install_successor(run, &old, Successor { definition, ..Successor::default() }).await?;
@@ -76,7 +77,7 @@ pub(crate) async fn alter_view(
 /// Returns the name by which the caller finds the view now.
 pub(crate) async fn rename_view(
     run: &mut Run<'_>,
-    old: &ChangedView,
+    old: &OpenView,
     new: &str,
 ) -> Result<String, Error> {
     let (named, stream) = (&old.named, &old.named.stream);
@@ -102,7 +103,7 @@ pub(crate) async fn rename_view(
 
 pub(super) async fn replace_view(
     run: &mut Run<'_>,
-    old: ChangedView,
+    old: Arc<OpenView>,
     new: &NewView,
 ) -> Result<Answer, Error> {
     let options = options::changes(&new.options).map_err(|error| run.cx.script.mistake(&error))?;
@@ -114,7 +115,7 @@ pub(super) async fn replace_view(
         );
         return Err(Error::coded(SqlState::UNSUPPORTED, message));
     }
-    if old.open.view.joined_tables().is_empty() {
+    if old.view.joined_tables().is_empty() {
         check_frozen(&draft, new)?;
     }
     run.cx.warn_all(draft.warnings());

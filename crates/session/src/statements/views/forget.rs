@@ -4,16 +4,18 @@
 //! afterwards: its condition might select other rows by then.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use cortado_engine::sql::{Change, Query, SqlState, quoted};
 use cortado_engine::view::{Heir, View};
 use cortado_sdk::Error;
 
-use super::successors::{ChangedView, Successor, changed_view, install_successor};
+use super::successors::{Successor, changed_view, install_successor};
 use crate::planner::sources::KEYS_OF;
 use crate::remote::catalog::unknown_outcome;
 use crate::tables::clauses_of;
 use crate::transaction::attempts::Attempts;
+use crate::views::named::OpenView;
 use crate::{Answer, Run};
 
 /// Most keys that one successor forgets.
@@ -22,7 +24,7 @@ const FORGOTTEN: usize = 20_000;
 /// Deletes what a view keeps of retired events for the keys of some rows.
 pub(crate) async fn forget_rows(
     run: &mut Run<'_>,
-    old: ChangedView,
+    old: Arc<OpenView>,
     change: &Change,
 ) -> Result<Answer, Error> {
     let (name, stream) = (&change.name, &old.named.stream.name);
@@ -30,7 +32,7 @@ pub(crate) async fn forget_rows(
         let message = format!("'{name}' is a view; UPDATE the events of the stream '{stream}'");
         return Err(Error::coded(SqlState::WRONG_KIND, message));
     }
-    let keys = selected_keys(run, &old.open.view, change, |_| true).await?;
+    let keys = selected_keys(run, &old.view, change, |_| true).await?;
     for (nth, some) in keys.chunks(FORGOTTEN).enumerate() {
         forget_keys(run, &old, name, some).await.map_err(|error| match error {
             _ if error.is_stale() => unknown_outcome("other statements keep changing the view"),
@@ -80,7 +82,7 @@ fn begin_step(run: &mut Run<'_>) {
 /// Tries again after a conflict, since it is harmless to forget the same keys twice.
 async fn forget_keys(
     run: &mut Run<'_>,
-    old: &ChangedView,
+    old: &OpenView,
     name: &str,
     keys: &[u128],
 ) -> Result<(), Error> {
@@ -97,14 +99,13 @@ async fn forget_keys(
 /// Replaces the view that has a name now, if it has the keys of the `old` one.
 async fn replace_without(
     run: &mut Run<'_>,
-    old: &ChangedView,
+    old: &OpenView,
     name: &str,
     keys: &[u128],
 ) -> Result<(), Error> {
-    let has_same_keys = |now: &ChangedView| {
+    let has_same_keys = |now: &Arc<OpenView>| {
         now.named.stream.job() == old.named.stream.job()
-            && Heir::new(&old.open.view, &now.open.view)
-                .is_some_and(|heir| heir.keeps_order_of_keys())
+            && Heir::new(&old.view, &now.view).is_some_and(|heir| heir.keeps_order_of_keys())
     };
     let Some(now) = changed_view(run, name).await?.filter(has_same_keys) else {
         return Err(unknown_outcome(
@@ -116,14 +117,14 @@ async fn replace_without(
 }
 
 /// Counts the forgotten keys that still have rows, and warns of them. It has taken effect, so it must not fail.
-async fn count_left(run: &mut Run<'_>, old: &ChangedView, change: &Change, keys: &[u128]) -> usize {
+async fn count_left(run: &mut Run<'_>, old: &OpenView, change: &Change, keys: &[u128]) -> usize {
     // Their rows have other values now, which the condition might not select.
     let all = Change { others: None, condition: None, ..change.clone() };
     let is_forgotten = |key: &u128| keys.binary_search(key).is_ok();
     let mut attempts = Attempts::new(false);
     let now = loop {
         begin_step(run);
-        let outcome = selected_keys(&mut run.aside(), &old.open.view, &all, is_forgotten).await;
+        let outcome = selected_keys(&mut run.aside(), &old.view, &all, is_forgotten).await;
         if !attempts.again(run.txn, outcome.as_ref().err()).await.unwrap_or(false) {
             break outcome;
         }

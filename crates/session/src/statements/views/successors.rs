@@ -14,12 +14,6 @@ use crate::views::named::{NamedStream, NamedView, OpenView};
 use crate::views::requests;
 use crate::{Kind, Port, Run, streams, terms};
 
-/// A view that a statement may change.
-pub(crate) struct ChangedView {
-    pub(crate) named: NamedView,
-    pub(crate) open: Arc<OpenView>,
-}
-
 /// How a successor differs from its view.
 #[derive(Default)]
 pub(super) struct Successor {
@@ -30,18 +24,21 @@ pub(super) struct Successor {
     pub(super) forgotten: Vec<u128>,
 }
 
-/// The materialized view that has a name, unless that stands for something else.
+/// The materialized view that has a name, unless that stands for something else. Checks that the statement may change it.
 pub(crate) async fn changed_view(
     run: &mut Run<'_>,
     name: &str,
-) -> Result<Option<ChangedView>, Error> {
+) -> Result<Option<Arc<OpenView>>, Error> {
     let view = own_view(run, name).await?;
     view.iter().try_for_each(|view| view.named.stream.check_running())?;
     Ok(view)
 }
 
 /// The same, also if its stream has ended.
-pub(crate) async fn own_view(run: &mut Run<'_>, name: &str) -> Result<Option<ChangedView>, Error> {
+pub(crate) async fn own_view(
+    run: &mut Run<'_>,
+    name: &str,
+) -> Result<Option<Arc<OpenView>>, Error> {
     if run.txn.kind_of(name).await? != Some(Kind::View) {
         return Ok(None);
     }
@@ -51,21 +48,20 @@ pub(crate) async fn own_view(run: &mut Run<'_>, name: &str) -> Result<Option<Cha
     run.txn.check_alone()?;
     run.txn.check_definer(named.target(), false).await?;
     run.txn.shared().views.forget(port.caller(), name);
-    let open = named.open(&*port).await?.ok_or_else(Error::stale)?;
-    Ok(Some(ChangedView { named, open }))
+    named.open(&*port).await?.ok_or_else(Error::stale).map(Some)
 }
 
 /// Replaces a view, and returns once the successor has its place.
 pub(super) async fn install_successor(
     run: &mut Run<'_>,
-    ChangedView { named, open: old }: &ChangedView,
+    OpenView { named, view: old, .. }: &OpenView,
     Successor { options, definition, forgotten }: Successor,
 ) -> Result<(), Error> {
     let (port, job) = (Arc::clone(&run.txn.remote()?.port), named.stream.job());
     check_webhook(run, &named.stream, options.webhook.as_ref())?;
     let new = (!definition.is_empty()).then(|| View::open(&definition));
     let new = new.transpose()?;
-    let heir = Heir::new(&old.view, new.as_ref().unwrap_or(&old.view));
+    let heir = Heir::new(old, new.as_ref().unwrap_or(old));
     let succession = Succession {
         statement: terms::random(),
         of: named.id,
