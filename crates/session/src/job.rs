@@ -99,14 +99,8 @@ pub(crate) struct Done {
 impl Done {
     /// The rows of a query with these columns.
     pub(crate) fn into_rows(self, columns: Vec<(String, Type)>) -> Rows {
-        Rows {
-            columns,
-            count: self.rows,
-            job: self.job,
-            receipt: Some(Box::new(self.receipt)),
-            digits: Default::default(),
-            content: Content::Csv(self.file),
-        }
+        let rows = Rows::new(columns, self.rows, Content::Csv(self.file));
+        Rows { job: self.job, receipt: Some(Box::new(self.receipt)), ..rows }
     }
 
     /// What a load has stored.

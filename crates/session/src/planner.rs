@@ -94,8 +94,8 @@ impl Planner {
             match prepare(&sources.catalog) {
                 // Such a look-up needs no request beside that for its cut.
                 Ok(planned) if is_query && sources.has_only_views() => break Ok(planned),
-                // A cluster that has not finished its upgrade refuses all else.
-                Ok(planned) => break Ok(txn.terms().await.map(|_| planned)?),
+                // All else waits until the cluster has formed.
+                Ok(planned) => break Ok(txn.slots().await.map(|_| planned)?),
                 Err(Unprepared::NeedsContext) => self.add_context(txn, cx, &mut sources).await?,
                 Err(Unprepared::Indirect) => return Ok(None),
                 // Another view may have the name by now.

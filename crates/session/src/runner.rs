@@ -174,11 +174,6 @@ impl Run<'_> {
         self.plan_and_compute(work).await.map(rows_of)
     }
 
-    /// Computes the rows of a query that is planned.
-    pub(crate) async fn rows(&mut self, ready: Ready) -> Result<Rows, Error> {
-        self.compute(ready).await.map(rows_of)
-    }
-
     /// Plans a query, and computes it. If a host fails to scan its shards, the query begins again with pages.
     pub(crate) async fn plan_and_compute(
         &mut self,
@@ -284,6 +279,6 @@ impl Run<'_> {
     }
 }
 
-fn rows_of((prepared, done): (Prepared, Done)) -> Rows {
+pub(crate) fn rows_of((prepared, done): (Prepared, Done)) -> Rows {
     Rows { digits: prepared.plan.digits().clone(), ..done.into_rows(columns_of(&prepared)) }
 }

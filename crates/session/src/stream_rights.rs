@@ -2,7 +2,6 @@
 
 use cortado_engine::sql::Privileges;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Name, NameId};
 use cortado_sdk::Error;
 
 use crate::views::directory::Directory;
@@ -37,18 +36,13 @@ impl StreamRights {
     /// Whether the caller owns a stream; `None` if the job is none of these.
     #[must_use]
     pub fn owns(&self, job: JobId) -> Option<bool> {
-        Some(self.0.access().check_owner(self.listed(job)?.into()).is_ok())
+        Some(self.0.access().check_owner(self.0.of_job(job)?.into()).is_ok())
     }
 
     /// Whether the caller may post to a stream; `None` if the job is none of these.
     #[must_use]
     pub fn may_post(&self, job: JobId) -> Option<bool> {
-        Some(self.0.access().check(self.listed(job)?.into(), Privileges::INSERT).is_ok())
-    }
-
-    fn listed(&self, job: JobId) -> Option<&Name> {
-        let names = &self.0.names;
-        names.binary_search_by_key(&NameId::of(job), |name| name.id).ok().map(|at| &names[at])
+        Some(self.0.access().check(self.0.of_job(job)?.into(), Privileges::INSERT).is_ok())
     }
 
     /// The stream with a name, if the caller has these privileges; `None` if it finds none.
@@ -67,25 +61,18 @@ impl StreamRights {
     /// [`Error::Forbidden`] if it may not.
     pub fn output(&self, name: &str, output: &str) -> Result<Option<JobId>, Error> {
         let stream = self.0.stream(name).or_else(|| self.0.inspected().stream(name));
-        let views = stream.iter().flat_map(|stream| self.0.views_of(stream.job()));
-        let mut found =
-            views.filter(|view| view.bare == output && self.0.access().finds(view.target()));
-        match found.next() {
+        let mut views = stream.map(|stream| self.0.views_of(stream.job())).unwrap_or_default();
+        views.retain(|view| view.bare == output);
+        match views.iter().find(|view| self.0.access().finds(view.target())) {
             Some(view) => {
                 self.0.access().check(view.target(), Privileges::SELECT)?;
                 Ok(Some(view.stream.job()))
             }
-            None if self.has_view(stream.as_ref(), output) && self.0.stream(name).is_some() => {
+            None if !views.is_empty() && self.0.stream(name).is_some() => {
                 Err(self.0.access().denied(&format!("view {output}"), Privileges::SELECT).into())
             }
             None => self.stream(name, Privileges::SELECT),
         }
-    }
-
-    fn has_view(&self, stream: Option<&NamedStream>, name: &str) -> bool {
-        stream.is_some_and(|stream| {
-            self.0.views_of(stream.job()).iter().any(|view| view.bare == name)
-        })
     }
 
     /// All streams that the caller has some right to, or to whose views it has one.

@@ -20,7 +20,9 @@ pub(crate) use self::extras::Extras;
 pub use self::extras::table_of_companion;
 pub(crate) use self::listed::{Listed, is_running};
 pub(crate) use self::steps::{Step, WrittenOrder, clauses_of};
-pub(crate) use self::table::{ParsedDefinition, Table, definition_of, extras_of, follow_table};
+pub(crate) use self::table::{
+    ParsedDefinition, Table, definition_of, extras_of, follow_table, plain_columns, without_content,
+};
 pub use self::table::{belongings_of, needs_of, numbered_name};
 pub(crate) use self::temporary::TemporaryTables;
 pub(crate) use self::transaction::{CatalogTransaction, TouchedKeys};

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::sql::{NamedQuery, SqlState};
+use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, NameId, Object, Objects};
 use cortado_protocol::client::MemberState;
 use cortado_protocol::job::JobStatus;
@@ -31,7 +32,6 @@ use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::time::ClusterTime;
 use cortado_protocol::view::Snapshot;
-use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::ambient::Reading;
 use cortado_sdk::clock::cluster_time;
@@ -245,16 +245,12 @@ impl Transaction {
         self.remote.as_ref().map_or(local::OWNER, |remote| &remote.port.caller().name).to_owned()
     }
 
-    /// The slots and the rules of new work.
-    pub(crate) async fn terms(&mut self) -> Result<(u8, Rules), Error> {
+    /// The slots of new work.
+    pub(crate) async fn slots(&mut self) -> Result<u8, Error> {
         match self.cluster() {
-            Some(remote) => remote.terms().await.map(|terms| (terms.slots, terms.rules)),
-            None => Ok((local::SLOTS, Rules::NEWEST)),
+            Some(remote) => Ok(remote.terms().await?.slots),
+            None => Ok(local::SLOTS),
         }
-    }
-
-    pub(crate) async fn rules(&mut self) -> Result<Rules, Error> {
-        Ok(self.terms().await?.1)
     }
 
     /// Its version of the catalog, which the first call lists.

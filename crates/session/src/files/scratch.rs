@@ -23,7 +23,7 @@ const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
 const BRIEF_STEPS: usize = 384 << 10;
 
 /// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct TemporaryFiles {
     pub(crate) folder: PathBuf,
     /// The files count against its share.
@@ -46,13 +46,12 @@ impl Drop for GiveUp {
 
 impl TemporaryFiles {
     pub(crate) fn new(folder: &Path, port: Option<Arc<dyn Port>>) -> Self {
-        let (is_given_up, refusal, brief) = Default::default();
-        Self { folder: folder.to_owned(), port, is_given_up, refusal, brief }
+        Self { folder: folder.to_owned(), port, ..Self::default() }
     }
 
     /// Gives the job up if it needs a file, or takes long.
-    pub(crate) fn brief(self) -> Self {
-        Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..self }
+    pub(crate) fn brief() -> Self {
+        Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..Self::default() }
     }
 
     /// Moves a block to the file of a spool.

@@ -53,7 +53,7 @@ impl Task {
 
     /// Tries it on this thread, in one partition and without a file. `None` if it is not brief.
     pub(crate) fn try_briefly(&self) -> Result<Option<Done>, Error> {
-        let scratch = TemporaryFiles::new("".as_ref(), None).brief();
+        let scratch = TemporaryFiles::brief();
         let outcome = self.compute(BRIEF_MEMORY, &scratch, Recompute::unpartitioned);
         if scratch.is_given_up() {
             return Ok(None);

@@ -5,7 +5,7 @@ use cortado_sdk::Error;
 
 use super::definers::AS;
 use super::sources::Sources;
-use crate::system::{Packed, changes_of};
+use crate::system::changes_of;
 use crate::{StatementContext, Transaction};
 
 /// Adds the relation under a key: the table of notes, and those that wait in the catalog.
@@ -22,8 +22,7 @@ pub(super) async fn add_changes(
             .into());
     }
     let notes = if cx.only_binds { Vec::new() } else { txn.waiting_notes().await? };
-    let Packed { table, blocks } = changes_of(&notes).pack(&txn.me())?;
-    txn.keep_private(blocks);
+    let table = txn.keep_sheet(changes_of(&notes))?;
     let columns =
         table.columns.iter().map(|column| (column.name.clone(), column.name.clone())).collect();
     let mut query =

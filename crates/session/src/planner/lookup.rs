@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cortado_engine::Field;
 use cortado_engine::sql::{
-    AtSnapshot, CHANGED_BY, INPUT, LETTERS_OF, SqlState, StoredColumn, StreamCut, StreamTable,
-    TEMPORARY,
+    AtSnapshot, CHANGED_BY, INPUT, LETTERS_OF, SqlState, StreamCut, StreamTable, TEMPORARY,
 };
 use cortado_protocol::catalog::{Keys, NameId, ObjectKind};
 use cortado_protocol::part::{Part, PartKind};
@@ -308,9 +308,7 @@ async fn add_letters(
             open_letters(&*port, &stream, retired_ms).await?
         }
     };
-    let Packed { table, blocks } = sheet.pack(&txn.me())?;
-    txn.keep_private(blocks);
-    sources.add_private(key, table);
+    sources.add_private(key, txn.keep_sheet(sheet)?);
     sources.full_names.insert(key.to_owned(), format!("{LETTERS_OF}{}", stream.full_name()));
     Ok(())
 }
@@ -328,9 +326,7 @@ async fn add_sequence(
             sequence = now.table(sequence.id, &Keys::NONE).await?;
         }
     }
-    let Packed { table, blocks } = row_of_sequence(&sequence).pack(&txn.me())?;
-    txn.keep_private(blocks);
-    sources.add_private(key, table);
+    sources.add_private(key, txn.keep_sheet(row_of_sequence(&sequence))?);
     Ok(())
 }
 
@@ -344,12 +340,9 @@ async fn input_table(txn: &mut Transaction, name: &str, copied: &Copied) -> Resu
     }
     txn.keep_private([(id, blocks)].into());
     // The list of the columns may have a name twice.
-    let columns = copied.fields.iter().zip(1..);
-    let columns =
-        columns.map(|(field, at)| StoredColumn::new(format!("#{at}"), field.ty)).collect();
-    let mut table = Table { name: name.to_owned(), owner: txn.me(), columns, ..Table::default() };
-    table.append(part);
-    Ok(table)
+    let numbered = |(field, at): (&Field, u32)| Field { name: format!("#{at}"), ty: field.ty };
+    let fields = Vec::from_iter(copied.fields.iter().zip(1..).map(numbered));
+    Ok(Table::of_part(name, &txn.me(), &fields, part))
 }
 
 fn add_view(sources: &mut Sources, name: &str, open: Arc<OpenView>) {

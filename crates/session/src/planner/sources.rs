@@ -340,21 +340,22 @@ impl Sources {
         self.views.iter().filter(move |(_, view)| view.named.stream.job() == job)
     }
 
-    fn events_of(&self, job: JobId) -> Option<&StreamSource> {
-        self.streams.values().find(|source| source.stream.job() == job)
+    fn events_of(&self, job: JobId) -> impl Iterator<Item = (&String, &StreamSource)> {
+        self.streams.iter().filter(move |(_, source)| source.stream.job() == job)
     }
 
     /// The times of the events that a plan reads of a stream, under any of its names.
     fn times_of(&self, job: JobId, ranges: &Ranges) -> Range<i64> {
-        let names = self.streams.iter().filter(|(_, source)| source.stream.job() == job);
-        let times = names.map(|(name, _)| ranges.times(name));
+        let times = self.events_of(job).map(|(name, _)| ranges.times(name));
         times.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
     }
 
     /// Whether the names still mean what the catalog says. A newer stream may have the name of an ended one.
     pub(crate) fn fits(&self, job: JobId, snapshot: &Snapshot) -> bool {
-        let is_altered =
-            self.events_of(job).is_some_and(|source| source.schema_set != snapshot.schema_set);
+        let is_altered = self
+            .events_of(job)
+            .next()
+            .is_some_and(|(_, source)| source.schema_set != snapshot.schema_set);
         !(is_altered || self.is_cached && snapshot.ended)
     }
 
@@ -383,10 +384,8 @@ impl Sources {
         ranges: &Ranges,
         listener: &dyn Listener,
     ) {
-        let of_events =
-            self.streams.iter().filter(|(_, source)| source.stream.job() == stream.job());
-        let keys =
-            of_events.map(|(key, _)| key).chain(self.views_of(stream.job()).map(|(key, _)| key));
+        let of_events = self.events_of(stream.job()).map(|(key, _)| key);
+        let keys = of_events.chain(self.views_of(stream.job()).map(|(key, _)| key));
         // The times of all these keys decide some warnings.
         let key = keys.max_by_key(|key| self.hides(key)).map_or("", String::as_str);
         if !self.hides(key) {

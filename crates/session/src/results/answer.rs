@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cortado_engine::Type;
+use cortado_engine::sql::Change;
 use cortado_protocol::JobId;
 use serde::{Deserialize, Serialize};
 
@@ -95,6 +96,14 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// That of an `UPDATE` or a `DELETE` without `RETURNING`.
+    pub(crate) fn of_change(change: &Change, table: String, rows: u64) -> Self {
+        match change.assignments.is_empty() {
+            true => Self::Deleted { table, rows },
+            false => Self::Updated { table, rows },
+        }
+    }
+
     /// The answer of a script, given that of its next statement. The end of a transaction hides no rows.
     #[must_use]
     pub fn then(self, next: Self) -> Self {

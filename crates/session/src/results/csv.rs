@@ -26,6 +26,12 @@ impl Csv {
     /// What stands for a result in errors, if it is no file.
     pub(crate) const NO_PATH: &str = "the result";
 
+    /// Long bytes go to a file in `folder`, within the share of a port.
+    pub(crate) fn of(bytes: &[u8], folder: &Path, port: Option<&dyn Port>) -> Result<Self, Error> {
+        let mut file = CsvWriter::new(folder, bytes.len() as u64, port)?;
+        file.write(bytes).map(|()| file.finish())
+    }
+
     pub(crate) fn path(&self) -> &Path {
         match self {
             Self::Memory(_) => Path::new(Self::NO_PATH),

@@ -1,5 +1,6 @@
 //! The rows of a result.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufReader, Write};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
 use super::csv;
-use super::csv::{Csv, CsvWriter, write_row};
+use super::csv::{Csv, write_row};
 use super::report::Report;
 use super::row::{Cursor, Row};
 use super::temporary;
@@ -32,7 +33,7 @@ pub struct Rows {
     /// The receipt, if a job has computed them.
     pub receipt: Option<Box<Receipt>>,
     /// By their places, the digits that tables declare for its decimals.
-    pub digits: std::collections::BTreeMap<usize, u8>,
+    pub digits: BTreeMap<usize, u8>,
     pub(crate) content: Content,
 }
 
@@ -43,7 +44,7 @@ pub(crate) struct RowsHead {
     count: u64,
     job: Option<JobId>,
     receipt: Option<Box<Receipt>>,
-    digits: std::collections::BTreeMap<usize, u8>,
+    digits: BTreeMap<usize, u8>,
 }
 
 impl RowsHead {
@@ -67,6 +68,11 @@ pub fn type_name(ty: Type) -> String {
 }
 
 impl Rows {
+    /// Rows without a job, a receipt or declared digits.
+    pub(crate) fn new(columns: Vec<(String, Type)>, count: u64, content: Content) -> Self {
+        Self { columns, count, job: None, receipt: None, digits: BTreeMap::new(), content }
+    }
+
     pub(crate) fn head(&self) -> RowsHead {
         let (columns, receipt, digits) =
             (self.columns.clone(), self.receipt.clone(), self.digits.clone());
@@ -87,17 +93,8 @@ impl Rows {
         for row in std::iter::once(header).chain(rows.into_iter().inspect(|_| count += 1)) {
             write_row(row, &mut text);
         }
-        let mut file = CsvWriter::new(folder, text.len() as u64, None)?;
-        file.write(&text)?;
         let columns = columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
-        Ok(Self {
-            columns,
-            count,
-            job: None,
-            receipt: None,
-            digits: Default::default(),
-            content: Content::Csv(file.finish()),
-        })
+        Ok(Self::new(columns, count, Content::Csv(Csv::of(&text, folder, None)?)))
     }
 
     /// The rows of a look-up. Many go to a file in `folder`, within the share of a port.
@@ -111,11 +108,9 @@ impl Rows {
             Content::Typed(Arc::new(rows))
         } else {
             let text = csv::of_typed(columns.iter().map(|(name, _)| &**name), &rows);
-            let mut file = CsvWriter::new(folder, text.len() as u64, port)?;
-            file.write(&text)?;
-            Content::Csv(file.finish())
+            Content::Csv(Csv::of(&text, folder, port)?)
         };
-        Ok(Self { columns, count, job: None, receipt: None, digits: Default::default(), content })
+        Ok(Self::new(columns, count, content))
     }
 
     /// About how many bytes they take, if they are in memory.
@@ -313,15 +308,7 @@ impl RowsWriter {
     pub fn finish(mut self) -> Result<Rows, Error> {
         self.flush()?;
         let columns = (0..self.width).map(|at| (format!("#{}", at + 1), Type::Text)).collect();
-        let content = Content::Csv(Csv::File(self.file, self.charge));
-        Ok(Rows {
-            columns,
-            count: self.count,
-            job: None,
-            receipt: None,
-            digits: Default::default(),
-            content,
-        })
+        Ok(Rows::new(columns, self.count, Content::Csv(Csv::File(self.file, self.charge))))
     }
 }
 

@@ -119,7 +119,7 @@ impl Run<'_> {
             let block = |part, number| {
                 fetched.get(&(part, number)).cloned().or_else(|| self.txn.open_block(part, number))
             };
-            let scratch = TemporaryFiles::new("".as_ref(), None).brief();
+            let scratch = TemporaryFiles::brief();
             let made = scratch.watched(|| {
                 let inputs = Inputs { parameters, tables: &tables, block: &block, pages: &pages };
                 plan.run(work, &inputs, &mut keys, &Space::new(BRIEF_MEMORY, &scratch))

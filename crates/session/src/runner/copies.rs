@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_engine::sql::{FileTable, Optimizer, Prepared, StoredColumn, ViewTable};
+use cortado_engine::sql::{FileTable, Optimizer, Prepared, ViewTable};
 use cortado_engine::view::pack_pages;
 use cortado_engine::{Block, FinalError, Spool, Tally};
 use cortado_protocol::client_key;
@@ -100,7 +100,7 @@ pub(crate) async fn pack_view(
     owner: String,
     pages: Pages,
 ) -> Result<Table, Error> {
-    let (id, slots) = (run.txn.new_id().await?.with(PartKind::Rows), run.txn.terms().await?.0);
+    let (id, slots) = (run.txn.new_id().await?.with(PartKind::Rows), run.txn.slots().await?);
     let fields = view.columns.clone();
     let (scratch, key) = (TemporaryFiles::new(run.cx.folder(), run.txn.port()), client_key(&owner));
     let mut part = Part { id, slots, width: fields.len() as u16, ..Part::default() };
@@ -117,11 +117,7 @@ pub(crate) async fn pack_view(
     });
     let (part, blocks) = packed.await?;
     run.txn.keep([(id, blocks)].into()).await?;
-    let columns =
-        view.columns.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect();
-    let mut table = Table { name: view.name.clone(), owner, columns, ..Table::default() };
-    table.append(part);
-    Ok(table)
+    Ok(Table::of_part(&view.name, &owner, &view.columns, part))
 }
 
 /// The key of a view's rows in a catalog. No pattern that a query may write has `://`.

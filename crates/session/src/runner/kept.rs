@@ -70,7 +70,7 @@ pub(super) async fn keep_result(
     spec: JobSpec,
     done: &mut Done,
 ) -> Result<(), Error> {
-    let (job, rules) = (spec.job, run.txn.rules().await?);
+    let (job, rules) = (spec.job, run.txn.remote()?.terms().await?.rules);
     let kept = kept_result(spec, rules, &done.file.read()?, &done.receipt, TableTotal::default());
     run.txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
     done.job = Some(job);

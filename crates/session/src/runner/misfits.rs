@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use cortado_engine::Plan;
-use cortado_engine::sql::{Catalog, Query, StreamTable};
+use cortado_engine::sql::{Catalog, Query, StreamTable, quoted};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::Edge;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -87,7 +87,6 @@ impl Run<'_> {
 
 /// The query that counts the values of some columns in these times.
 fn counting(table: &StreamTable, columns: &[EventColumn], times: Range<i64>) -> Query {
-    let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
     let count =
         |(at, column): (usize, &EventColumn)| format!("count({}) AS n{at}", quoted(&column.name));
     let counts: Vec<_> = columns.iter().enumerate().map(count).collect();

@@ -52,7 +52,7 @@ impl Run<'_> {
             _ => None,
         };
         write.writer = first.unwrap_or(self.txn.new_id().await?);
-        write.slots = self.txn.terms().await?.0;
+        write.slots = self.txn.slots().await?;
         let cx = StatementContext { sources: Some(&sources), ..self.cx };
         let name = match write.origin {
             Origin::New(_) => &table.name,

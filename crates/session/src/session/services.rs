@@ -29,7 +29,7 @@ use crate::statements::tables::restoring::{Import, import};
 use crate::statements::tables::resume::{resumable, resume};
 use crate::stream_rights::StreamRights;
 use crate::streams::outbox;
-use crate::tables::definition_of;
+use crate::tables::{definition_of, without_content};
 use crate::transaction::attempts::Attempts;
 use crate::{Answer, Listener, Script, losses};
 use cortado_rights::Rights;
@@ -320,9 +320,7 @@ impl Session {
     pub fn pin(&mut self) -> Reply<'_, (Vec<Object>, Vec<Name>)> {
         Box::pin(async move {
             self.txn.begin_standstill().await?;
-            let objects = self.txn.catalog().await?.objects();
-            let objects =
-                objects.map(|object| Object { content: None, ..object.clone() }).collect();
+            let objects = self.txn.catalog().await?.objects().map(without_content).collect();
             Ok((objects, self.txn.streams().await?.1.names.to_vec()))
         })
     }

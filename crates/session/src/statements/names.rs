@@ -304,8 +304,7 @@ pub(crate) async fn target_table(
     name: &str,
     rows: &Keys,
 ) -> Result<Table, Error> {
-    let found = run.txn.resolve(name).await?;
-    if let Some(found) = found.filter(|object| object.exists && object.kind == ObjectKind::Table) {
+    if let Some(found) = run.txn.resolve_table(name).await? {
         check_target(run, (&found).into()).await?;
         note_owner(run, name, &found);
         let table = run.txn.table(found.id, rows).await?;

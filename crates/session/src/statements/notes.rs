@@ -5,7 +5,7 @@ use cortado_protocol::catalog::{CHANGES, Keys, Note};
 use cortado_sdk::{Error, requests};
 
 use crate::Run;
-use crate::system::{Packed, changes_of};
+use crate::system::changes_of;
 use crate::tables::Table;
 use crate::transaction::attempts::Attempts;
 
@@ -78,20 +78,12 @@ pub(crate) async fn move_notes(run: &mut Run<'_>, more_than: usize) -> Result<()
 async fn try_moving(run: &mut Run<'_>) -> Result<(), Error> {
     let notes = run.txn.waiting_notes().await?;
     let Some((last, _)) = notes.last() else { return Ok(()) };
-    let Packed { table: waiting, blocks } = changes_of(&notes).pack(&run.txn.me())?;
-    run.txn.keep_private(blocks);
+    let waiting = run.txn.keep_sheet(changes_of(&notes))?;
     let mut table = match run.txn.moved_notes().await? {
         Some(table) => table,
         None => {
-            let (id, (owner, name), columns) =
-                (run.txn.new_id().await?.job(), CHANGES, waiting.columns.clone());
-            Table {
-                id,
-                name: name.to_owned(),
-                owner: owner.to_owned(),
-                columns,
-                ..Table::default()
-            }
+            let (id, (owner, name)) = (run.txn.new_id().await?.job(), CHANGES);
+            Table { id, ..Table::new(name, owner, waiting.columns.clone()) }
         }
     };
     let mut step = table.new_rows(

@@ -130,9 +130,7 @@ pub(super) async fn drop_tables(
     cascade: bool,
 ) -> Result<Answer, Error> {
     for name in names {
-        let found =
-            run.txn.resolve(name).await?.filter(|own| own.exists && own.kind == ObjectKind::Table);
-        let Some(found) = found else { continue };
+        let Some(found) = run.txn.resolve_table(name).await? else { continue };
         run.txn.check_definer((&found).into(), true).await?;
         if run.txn.extras(found.id).await?.numbering.is_some() != are_sequences {
             let kind = if are_sequences { "table" } else { "sequence" };
@@ -156,9 +154,7 @@ pub(super) async fn sequence_named(
     any: Privileges,
 ) -> Result<Table, Error> {
     let name = run.txn.in_path(run.cx.search_path().as_deref(), name).await?;
-    let found =
-        run.txn.resolve(&name).await?.filter(|own| own.exists && own.kind == ObjectKind::Table);
-    if let Some(found) = found {
+    if let Some(found) = run.txn.resolve_table(&name).await? {
         let access = run.txn.access().await?;
         let had = access.privileges((&found).into()) & any;
         access.check((&found).into(), if had.is_empty() { any } else { had })?;

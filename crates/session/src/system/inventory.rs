@@ -14,8 +14,8 @@ use super::layout::{LAYOUTS, Layout};
 use super::oids::{FIRST_VIEW, Oids, SYSTEM, Schema};
 use crate::tables::Extras;
 use crate::tables::extras::{ForeignKey, Index, column_list};
-use cortado_rights::Access;
 use cortado_rights::Kind;
+use cortado_rights::{Access, Acl};
 
 /// The definition of a table, a stream or a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -94,9 +94,8 @@ pub(crate) struct Inventory {
 pub(crate) struct Viewer {
     pub(super) me: String,
     pub(super) is_admin: bool,
-    /// With their owners.
-    pub(super) schemas: BTreeMap<String, String>,
-    pub(super) schema_holders: BTreeMap<String, Holders>,
+    /// With their owners and their privileges.
+    pub(super) schemas: BTreeMap<String, (String, Holders)>,
     /// Whether it is `pg_dump`.
     is_dump: bool,
     /// With their members.
@@ -109,14 +108,11 @@ impl Viewer {
     pub(crate) fn new(access: &Access, path: Option<Vec<String>>, is_dump: bool) -> Self {
         let schemas =
             access.rights.schemas.iter().filter(|(_, acl)| !access.privileges_in(acl).is_empty());
-        let holders = |acl| {
-            Holders::new(access, access.privileges_in(acl), Some(acl), access.owns_schema(acl))
+        let described = |acl: &Acl| {
+            let (own, is_owner) = (access.privileges_in(acl), access.owns_schema(acl));
+            (acl.owner.clone().unwrap_or_default(), Holders::new(access, own, Some(acl), is_owner))
         };
-        let schema_holders =
-            schemas.clone().map(|(name, acl)| (name.clone(), holders(acl))).collect();
-        let schemas = schemas
-            .map(|(name, acl)| (name.clone(), acl.owner.clone().unwrap_or_default()))
-            .collect();
+        let schemas = schemas.map(|(name, acl)| (name.clone(), described(acl))).collect();
         let is_known = |name: &&String| access.reads_all() || access.is_grantee(name);
         let roles = access.rights.roles.iter().filter(|(role, _)| is_known(role));
         let roles = roles
@@ -128,7 +124,6 @@ impl Viewer {
             me: access.name().to_owned(),
             is_admin: access.is_admin(),
             schemas,
-            schema_holders,
             is_dump,
             roles,
             path,
@@ -206,7 +201,7 @@ impl Inventory {
                 .values()
                 .map(|entry| &entry.owner)
                 .chain([&viewer.me])
-                .chain(viewer.schemas.values())
+                .chain(viewer.schemas.values().map(|(owner, _)| owner))
                 .chain(viewer.roles.keys())
                 .chain(viewer.roles.values().flatten()),
         );
@@ -225,7 +220,7 @@ impl Inventory {
 
     /// The owner of a schema.
     pub(super) fn owner_of(&self, schema: &Schema) -> &str {
-        self.viewer.schemas.get(schema.name()).map_or(SYSTEM.1, String::as_str)
+        self.viewer.schemas.get(schema.name()).map_or(SYSTEM.1, |(owner, _)| owner)
     }
 
     fn beyond_path(&self) -> BTreeSet<i64> {
@@ -303,10 +298,8 @@ impl Inventory {
         };
         for schema in self.schemas() {
             let open = if schema.is_system() { Privileges::USAGE } else { Privileges::OF_SCHEMAS };
-            let holders = match self.viewer.schema_holders.get(schema.name()) {
-                Some(own) => {
-                    self.viewer.holders(own, self.owner_of(&schema), Privileges::OF_SCHEMAS)
-                }
+            let holders = match self.viewer.schemas.get(schema.name()) {
+                Some((owner, own)) => self.viewer.holders(own, owner, Privileges::OF_SCHEMAS),
                 None => vec![(EVERYONE.to_owned(), open.to_string())],
             };
             all.insert(

@@ -21,6 +21,15 @@ pub(super) static LAYOUTS: LazyLock<Vec<Layout>> = LazyLock::new(|| {
     all.collect::<Option<_>>().expect("the files are part of the program, and tests read them")
 });
 
+/// Those of the rows that no name reaches.
+static UNLISTED: LazyLock<[Layout; 2]> = LazyLock::new(|| {
+    [
+        "sequence 0 last_value:int! log_cnt:int! is_called:bool!",
+        "dead_letters 1 id! arrived:time reason! path! raw",
+    ]
+    .map(|text| Layout::parse(Schema::Catalog, text).expect("the text is part of the program"))
+});
+
 /// A system relation.
 pub(crate) struct Layout {
     pub(super) oid: i64,
@@ -42,21 +51,12 @@ impl Layout {
 
     /// The row that a query reads of a sequence.
     pub(crate) fn of_sequences() -> &'static Self {
-        static ROW: LazyLock<Option<Layout>> = LazyLock::new(|| {
-            Layout::parse(
-                Schema::Catalog,
-                "sequence 0 last_value:int! log_cnt:int! is_called:bool!",
-            )
-        });
-        ROW.as_ref().expect("the text is part of the program")
+        &UNLISTED[0]
     }
 
     /// The rows of `dead_letters`.
     pub(crate) fn of_letters() -> &'static Self {
-        static ROW: LazyLock<Option<Layout>> = LazyLock::new(|| {
-            Layout::parse(Schema::Catalog, "dead_letters 1 id! arrived:time reason! path! raw")
-        });
-        ROW.as_ref().expect("the text is part of the program")
+        &UNLISTED[1]
     }
 
     /// Whether it is `cortado_changes`, whose rows are stored.

@@ -17,7 +17,7 @@ pub(super) fn pg_namespace(all: &Inventory, sheet: &mut Sheet) {
             grants: [(EVERYONE.to_owned(), Privileges::USAGE)].into(),
             ..Holders::default()
         });
-        let holders = all.viewer.schema_holders.get(schema.name()).or(open.as_ref());
+        let holders = all.viewer.schemas.get(schema.name()).map(|(_, own)| own).or(open.as_ref());
         sheet
             .row()
             .set("oid", schema.oid())

@@ -10,7 +10,7 @@ use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use super::delta::{Changed, DELTA, Delta, Side};
-use super::steps::{NEW, OLD, Step, column, comparable};
+use super::steps::{NEW, OLD, Step, column, comparable, values_and_ids};
 use super::table::Table;
 
 /// The query for the delta of an `UPDATE` or a `DELETE`. It reads what the step of that change reads.
@@ -71,14 +71,7 @@ impl Table {
         }
         let count = values.len();
         values.push(column(alias, LOAD_COLUMN));
-        let mut text = format!("SELECT {} {from}", values.join(", "));
-        if change.may_repeat {
-            let names = Vec::from_iter((0..=count).map(|at| format!("value{at}"))).join(", ");
-            let (id, values) = (column(alias, ROW_COLUMN), values.join(", "));
-            text = format!(
-                "SELECT {names} FROM (SELECT DISTINCT {id}, {values} {from}) AS changed (id, {names})"
-            );
-        }
+        let [text, _] = values_and_ids(alias, &values, from, change.may_repeat);
         let step = table.step(Origin::Changed(count), Vec::new(), Some(Query::generated(text)));
         Ok(Some(DeltaStep { table, step: Step { sources: change.sources.clone(), ..step }, kind }))
     }

@@ -79,6 +79,12 @@ impl Table {
             .join(", ")
     }
 
+    /// The query for all its rows, in their order.
+    fn all_in_order(&self) -> String {
+        let (all, id) = (self.all_of(OLD), column(OLD, ROW_COLUMN));
+        format!("SELECT {all} FROM {} ORDER BY {id}", quoted(OLD))
+    }
+
     /// The condition for two rows that are equal in some columns.
     pub(super) fn equal_in(&self, columns: &[usize], left: &str, right: &str) -> String {
         let equal = |own: &StoredColumn| {
@@ -95,8 +101,8 @@ impl Table {
     /// All its rows in their order, as new ones. The last column gets its default if it `is_added`.
     pub(crate) fn copy(&self, is_added: bool) -> Step {
         let columns = self.columns[..self.columns.len() - usize::from(is_added)].to_vec();
-        let (before, id) = (Self { columns, ..Self::default() }, column(OLD, ROW_COLUMN));
-        let text = format!("SELECT {} FROM {} ORDER BY {id}", before.all_of(OLD), quoted(OLD));
+        let before = Self { columns, ..Self::default() };
+        let text = before.all_in_order();
         let given = before.names().map(str::to_owned).collect();
         self.step(Origin::Changed(0), given, Some(Query::generated(text)))
             .reading(OLD, self.stored())
@@ -199,17 +205,7 @@ impl Table {
         given.extend(kept.iter().map(|name| (*name).to_owned()));
         values.extend(kept.into_iter().map(|name| column(alias, name)));
         values.push(column(loader, LOAD_COLUMN));
-        let id = column(alias, ROW_COLUMN);
-        let (mut rows, mut mask) =
-            (format!("SELECT {} {from}", values.join(", ")), format!("SELECT {id} {from}"));
-        if may_repeat && has_rows {
-            let names = Vec::from_iter((0..values.len()).map(|at| format!("value{at}"))).join(", ");
-            let from = format!(
-                "FROM (SELECT DISTINCT {id}, {} {from}) AS changed (id, {names})",
-                values.join(", ")
-            );
-            (rows, mask) = (format!("SELECT {names} {from}"), format!("SELECT id {from}"));
-        }
+        let [rows, mask] = values_and_ids(alias, &values, from, may_repeat && has_rows);
         let rows = has_rows.then(|| Query::generated(rows));
         let mut step = self.step(Origin::Changed(assigned), given, rows);
         step.write.mask = Some(Query::generated(mask));
@@ -259,9 +255,7 @@ impl Table {
 
     /// A table with only the rows of some new parts.
     pub(crate) fn only(&self, parts: &[Part]) -> StoredTable {
-        let (name, owner, columns) = (self.name.clone(), self.owner.clone(), self.columns.clone());
-        let mut rows = Self { name, owner, columns, ..Self::default() };
-
+        let mut rows = Self::new(&self.name, &self.owner, self.columns.clone());
         parts.iter().for_each(|part| rows.append(*part));
         without_key(rows.stored())
     }
@@ -309,13 +303,7 @@ impl Table {
 
     /// The same for parts that are not committed. Their rows get new ids, so the new mask names only committed rows.
     pub(crate) fn squash(&self, parts: &[Part]) -> Step {
-        let rows = format!(
-            "SELECT {} FROM {} ORDER BY {}",
-            self.all_of(OLD),
-            quoted(OLD),
-            column(OLD, ROW_COLUMN)
-        );
-        self.rewrite(parts, Origin::Changed(0), rows)
+        self.rewrite(parts, Origin::Changed(0), self.all_in_order())
     }
 
     fn rewrite(&self, parts: &[Part], origin: Origin, rows: String) -> Step {
@@ -339,6 +327,22 @@ impl Table {
         }
         step.reading(OLD, merged)
     }
+}
+
+/// The queries for some values of the rows under an alias, and for their ids. Both give a row that `may_repeat` only once.
+pub(super) fn values_and_ids(
+    alias: &str,
+    values: &[String],
+    from: &str,
+    may_repeat: bool,
+) -> [String; 2] {
+    let (id, list) = (column(alias, ROW_COLUMN), values.join(", "));
+    if !may_repeat {
+        return [format!("SELECT {list} {from}"), format!("SELECT {id} {from}")];
+    }
+    let names = Vec::from_iter((0..values.len()).map(|at| format!("value{at}"))).join(", ");
+    let from = format!("FROM (SELECT DISTINCT {id}, {list} {from}) AS changed (id, {names})");
+    [format!("SELECT {names} {from}"), format!("SELECT id {from}")]
 }
 
 /// A value of a column as keys compare it. Equal values with other spellings are other keys.

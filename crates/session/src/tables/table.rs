@@ -95,6 +95,18 @@ pub(crate) struct Table {
 }
 
 impl Table {
+    /// A table without an id, rows or constraints beyond those of its columns.
+    pub(crate) fn new(name: &str, owner: &str, columns: Vec<StoredColumn>) -> Self {
+        Self { name: name.to_owned(), owner: owner.to_owned(), columns, ..Self::default() }
+    }
+
+    /// A table that no catalog lists, with the rows of one part.
+    pub(crate) fn of_part(name: &str, owner: &str, fields: &[Field], part: Part) -> Self {
+        let mut table = Self::new(name, owner, plain_columns(fields));
+        table.append(part);
+        table
+    }
+
     /// Those of one copy of its parts.
     pub(crate) fn bytes(&self) -> u64 {
         self.content.parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add)
@@ -334,6 +346,16 @@ impl Table {
             Error::coded(SqlState::UNDEFINED_COLUMN, message)
         })
     }
+}
+
+/// Columns without constraints.
+pub(crate) fn plain_columns(fields: &[Field]) -> Vec<StoredColumn> {
+    fields.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect()
+}
+
+/// A copy of an object without its content.
+pub(crate) fn without_content(object: &Object) -> Object {
+    Object { name: object.name.clone(), owner: object.owner.clone(), content: None, ..*object }
 }
 
 /// The extras of an object with its content; none if it is no table, or can't be read.

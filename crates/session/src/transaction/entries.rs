@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cortado_engine::Type;
 use cortado_engine::sql::{Constraints, Declared, HIDDEN, NamedQuery, StoredColumn};
-use cortado_engine::{Field, Type};
 use cortado_protocol::catalog::{NameId, Object, ObjectKind};
 use cortado_sdk::Error;
 use cortado_stream::{Column, implied_columns};
@@ -15,9 +15,9 @@ use futures_util::{StreamExt, stream};
 
 use super::Transaction;
 use crate::system::{Entry, Holders, Layout, Schema, Shape, Shapes};
-use crate::tables::Listed;
 use crate::tables::position::Position;
 use crate::tables::{Extras, definition_of};
+use crate::tables::{Listed, plain_columns};
 use crate::views::named::{NamedStream, NamedView};
 use crate::views::plain::PlainView;
 use crate::{Kind, Port};
@@ -226,7 +226,11 @@ async fn of_view(
     }
     let Some(open) = view.open(port).await? else { return Ok(None) };
     let query = Some(open.view.query().to_owned());
-    Ok(Some(Arc::new(Shape { columns: plain(open.view.columns()), query, ..Shape::default() })))
+    Ok(Some(Arc::new(Shape {
+        columns: plain_columns(open.view.columns()),
+        query,
+        ..Shape::default()
+    })))
 }
 
 async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<Shape>>, Error> {
@@ -242,15 +246,11 @@ async fn of_stream(port: &dyn Port, stream: &NamedStream) -> Result<Option<Arc<S
     };
     let columns = match schema.plan.has_columns() {
         true => schema.columns.iter().map(column).collect(),
-        false => plain(&implied_columns()),
+        false => plain_columns(&implied_columns()),
     };
     Ok(Some(Arc::new(Shape {
         columns,
         checks: schema.columns.checks().to_vec(),
         ..Shape::default()
     })))
-}
-
-fn plain(fields: &[Field]) -> Vec<StoredColumn> {
-    fields.iter().map(|field| StoredColumn::new(&field.name, field.ty)).collect()
 }

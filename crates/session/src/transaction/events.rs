@@ -205,7 +205,7 @@ impl Transaction {
         for (job, new) in std::mem::take(&mut self.events) {
             let events = StoredEvents {
                 part: self.new_id().await?.of_events(),
-                slots: self.terms().await?.0,
+                slots: self.slots().await?,
                 batches: new.lines.batches() as u32,
                 schema_set: new.set,
                 sent_at_ms: terms::now_ms().max(new.checked_at_ms),

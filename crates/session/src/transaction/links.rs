@@ -8,7 +8,7 @@ use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
 
 use super::Transaction;
-use crate::tables::{Extras, Table, extras_of};
+use crate::tables::{Extras, Table, extras_of, without_content};
 
 /// The tables that a statement has dropped, each with its name and with the tables that have referenced it.
 #[derive(Default)]
@@ -31,8 +31,7 @@ impl Transaction {
 
     /// The table at the other end of a foreign key; `None` if it is gone.
     pub(crate) async fn linked_table(&mut self, id: JobId) -> Result<Option<Table>, Error> {
-        let catalog = self.catalog().await?;
-        match catalog.object(id) {
+        match self.catalog().await?.object(id) {
             Some(_) => self.table(id, &Keys::NONE).await.map(Some),
             None => Ok(None),
         }
@@ -65,8 +64,7 @@ impl Transaction {
             tables.filter(|object| is_table(object) && is_wanted(object)).map(|table| table.id),
         ) {
             let object = self.completed(id).await?;
-            let (name, owner) = (object.name.clone(), object.owner.clone());
-            all.push((Object { name, owner, content: None, ..*object }, extras_of(object)));
+            all.push((without_content(object), extras_of(object)));
         }
         Ok(all)
     }

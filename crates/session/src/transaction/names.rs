@@ -11,6 +11,7 @@ use cortado_sdk::{Error, requests};
 use super::Transaction;
 use super::relation::Relation;
 use crate::Kind;
+use crate::tables::without_content;
 use crate::views::directory::Directory;
 use crate::views::named::NamedView;
 use cortado_rights::{Access, Target};
@@ -76,12 +77,7 @@ impl Transaction {
                 object.exists,
             )
         });
-        Ok(best.map(|object| Object {
-            name: object.name.clone(),
-            owner: object.owner.clone(),
-            content: None,
-            ..*object
-        }))
+        Ok(best.map(without_content))
     }
 
     /// What a statement means by a name: a temporary table, or else like [`Transaction::resolve_public`].
@@ -90,6 +86,11 @@ impl Transaction {
             Some(table) => Ok(Some(table.clone())),
             None => self.resolve_public(name).await,
         }
+    }
+
+    /// The same, if that is a table whose creation has ended.
+    pub(crate) async fn resolve_table(&mut self, name: &str) -> Result<Option<Object>, Error> {
+        Ok(self.resolve(name).await?.filter(|own| own.exists && own.kind == ObjectKind::Table))
     }
 
     /// Like [`Transaction::named`], unless a stream or a materialized view hides it.

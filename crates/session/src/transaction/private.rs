@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cortado_engine::blocks::{Blocks, Written};
-use cortado_engine::sql::Catalog;
+use cortado_engine::sql::{Catalog, StoredTable};
 use cortado_engine::{Plan, Spool};
 use cortado_protocol::part::PartKind;
 use cortado_sdk::Error;
@@ -15,6 +15,7 @@ use cortado_sdk::Error;
 use super::Transaction;
 use crate::files::scratch::TemporaryFiles;
 use crate::remote::blocks;
+use crate::system::{Packed, Sheet};
 use crate::tables::TemporaryTables;
 
 /// Most bytes of temporary tables that stay in memory.
@@ -35,6 +36,13 @@ impl Transaction {
     /// Takes blocks until the statement ends, or for as long as a temporary table has them.
     pub(crate) fn keep_private(&mut self, blocks: Blocks) {
         self.private.extend(blocks);
+    }
+
+    /// The rows of a sheet as a table that only the present statement has.
+    pub(crate) fn keep_sheet(&mut self, sheet: Sheet) -> Result<StoredTable, Error> {
+        let Packed { table, blocks } = sheet.pack(&self.me())?;
+        self.keep_private(blocks);
+        Ok(table)
     }
 
     /// Takes the new parts of a temporary table. The nodes have those that are not among the `blocks`.
@@ -79,7 +87,7 @@ impl Transaction {
             let (new, kind) =
                 (self.new_id().await?, part.job.part_kind().unwrap_or(PartKind::Rows));
             let id = if part.job.has_events() { new.of_events() } else { new.with(kind) };
-            (part.job, part.slots) = (*copies.entry(part.job).or_insert(id), self.terms().await?.0);
+            (part.job, part.slots) = (*copies.entry(part.job).or_insert(id), self.slots().await?);
             self.blocks.insert(part.job, blocks);
         }
         Ok(!copies.is_empty())

@@ -14,6 +14,7 @@ use cortado_sdk::Error;
 use super::Transaction;
 use super::attempts::Attempts;
 use crate::local;
+use crate::tables::without_content;
 use cortado_rights::{Access, Principal, Rights, Standing, Target};
 
 /// Most bytes of all schemas, roles and grants. They fit one object of the catalog.
@@ -93,12 +94,7 @@ impl Transaction {
     /// The object with the rights, without its content.
     async fn rights_object(&mut self) -> Result<Option<Object>, Error> {
         let found = self.catalog().await?.named(RIGHTS.1).find(|object| object.owner == RIGHTS.0);
-        Ok(found.map(|object| Object {
-            name: RIGHTS.1.to_owned(),
-            owner: RIGHTS.0.to_owned(),
-            content: None,
-            ..*object
-        }))
+        Ok(found.map(without_content))
     }
 
     /// The rights as the transaction has them. It does not depend on them.

@@ -88,7 +88,7 @@ impl Transaction {
         name: &str,
         Snapshot { members, mut parts }: Snapshot,
     ) -> Result<(), Error> {
-        let (owner, id, (slots, _)) = (self.me(), self.new_id().await?, self.terms().await?);
+        let (owner, id, slots) = (self.me(), self.new_id().await?, self.slots().await?);
         let packed = pack_text(json!(members).to_string(), client_key(&owner))
             .filter(|(_, block)| block.len() <= blocks::PUT_BYTES);
         let (tally, block) = packed.ok_or_else(|| {

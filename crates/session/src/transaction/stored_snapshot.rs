@@ -155,13 +155,7 @@ impl Snapshot {
         columns.iter_mut().rev().take(hidden).for_each(|column| column.name.insert(0, HIDDEN));
         let content =
             Content { parts: self.parts[member.parts.clone()].to_vec(), ..Content::default() };
-        Table {
-            name: name.to_owned(),
-            owner: member.owner.clone(),
-            columns,
-            content,
-            ..Table::default()
-        }
+        Table { content, ..Table::new(name, &member.owner, columns) }
     }
 
     /// The member that a caller means: the own table, an own stream or view, that with the full name, or the only one.

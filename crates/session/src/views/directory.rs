@@ -42,7 +42,7 @@ impl Directory {
         self.names.iter().filter(|listed| listed.id.view.is_none())
     }
 
-    fn of_job(&self, job: JobId) -> Option<&Name> {
+    pub(crate) fn of_job(&self, job: JobId) -> Option<&Name> {
         let at = self.names.binary_search_by_key(&NameId::of(job), |listed| listed.id).ok()?;
         Some(&self.names[at])
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::sql::{Query, ROW_COLUMN, StoredTable, quoted};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, ObjectKind};
+use cortado_protocol::catalog::Keys;
 use cortado_protocol::rights::Role;
 use cortado_sdk::Error;
 
@@ -63,8 +63,7 @@ pub(crate) async fn warn_of_snapshots(run: &mut Run<'_>, name: Option<&str>) -> 
 
 /// The id of the table with a name, or of the stream that has it or a view with it.
 async fn id_of(txn: &mut Transaction, name: &str) -> Result<Option<JobId>, Error> {
-    let table =
-        txn.resolve(name).await?.filter(|object| object.exists && object.kind == ObjectKind::Table);
+    let table = txn.resolve_table(name).await?;
     let (_, directory) = txn.streams().await?;
     let stream = directory.stream(name).or_else(|| Some(directory.view(name)?.stream));
     Ok(table.map(|table| table.id).or(stream.map(|stream| stream.job())))

@@ -131,14 +131,10 @@ async fn copy_events(
     time: Option<&str>,
     sources: Sources,
 ) -> Result<(Table, Vec<String>), Error> {
-    let mut table = Table {
-        name: SNAPSHOT_PLAN.to_owned(),
-        owner: owner_of_copy(run, stream),
-        ..Table::default()
-    };
+    let mut table = Table::new(SNAPSHOT_PLAN, &owner_of_copy(run, stream), Vec::new());
     let order = time.map(|time| format!(" ORDER BY {}", quoted(time))).unwrap_or_default();
     let query = Query::generated(format!("SELECT * FROM \"{}\"{order}", stream.job()));
-    let (writer, (slots, _)) = (run.txn.new_id().await?, run.txn.terms().await?);
+    let (writer, slots) = (run.txn.new_id().await?, run.txn.slots().await?);
     let write = table.new_rows(PartId::default(), Vec::new(), query).write;
     let work = Work::Write(Box::new(Write { writer, slots, ..write }));
     let prepared = prepare_again(run.cx, SNAPSHOT_PLAN, &work, &sources.catalog)?;

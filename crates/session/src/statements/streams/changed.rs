@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use cortado_engine::sql::{SqlState, Statement, StoredColumn};
+use cortado_engine::sql::{SqlState, Statement};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::part::Part;
 use cortado_protocol::{Rules, client_key};
@@ -133,11 +133,7 @@ pub(super) fn into_table(
     TypedEvents { fields, part, blocks, .. }: TypedEvents,
 ) -> Table {
     run.txn.keep_private([(part.id, blocks)].into());
-    let columns = fields.into_iter().map(|field| StoredColumn::new(field.name, field.ty)).collect();
-    let mut table =
-        Table { name: name.to_owned(), owner: run.txn.me(), columns, ..Table::default() };
-    table.append(part);
-    table
+    Table::of_part(name, &run.txn.me(), &fields, part)
 }
 
 impl ChangedStream {

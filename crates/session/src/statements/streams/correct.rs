@@ -27,13 +27,7 @@ pub(crate) async fn correct_events(
     changed: ChangedStream,
     change: &Change,
 ) -> Result<Answer, Error> {
-    let answer = |table, rows| {
-        if change.assignments.is_empty() {
-            Answer::Deleted { table, rows }
-        } else {
-            Answer::Updated { table, rows }
-        }
-    };
+    let answer = |stream, rows| Answer::of_change(change, stream, rows);
     correct(run, changed, change).await?.finish(run, answer).await
 }
 

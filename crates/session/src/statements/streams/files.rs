@@ -10,7 +10,7 @@ use cortado_sdk::{Error, blocking};
 use cortado_stream::{Assigner, Column, Columns};
 
 use crate::context::work::work_of;
-use crate::{Rows, Run, StatementContext};
+use crate::{Rows, Run};
 
 /// What decides how the files are read whose values a column gets.
 pub(crate) fn target_column(column: &Column) -> TargetColumn {
@@ -38,35 +38,27 @@ pub(crate) async fn write_events(
     to: &Path,
 ) -> Result<u64, Error> {
     let from = format!("FROM '{}'", pattern.replace('\'', "''"));
-    let (all, silent) = (
-        Query::generated(from.clone()),
-        StatementContext { listener: &(), is_aside: true, ..run.cx },
-    );
-    let found = run.with(silent).describe_work(&work_of(&all)).await?.columns;
+    let all = work_of(&Query::generated(from.clone()));
+    let found = run.aside().describe_work(&all).await?.columns;
     let mut stream = StreamTarget { keeps_misfits: true, ..target_by_name(columns) };
-    let others = Vec::from_iter(
-        found.iter().map(|(name, _)| name).filter(|name| columns.receiving(name).is_none()),
-    );
+    let names = found.iter().map(|(name, _)| name.as_str());
+    let others = Vec::from_iter(names.filter(|name| columns.receiving(name).is_none()));
     if others.len() == found.len() {
-        let [own, others] = [
-            columns.iter().map(Column::name).collect(),
-            Vec::from_iter(others.iter().map(|name| name.as_str())),
-        ]
-        .map(|names| names.join(", "));
+        let own = Vec::from_iter(columns.iter().map(Column::name)).join(", ");
+        let others = others.join(", ");
         return Err(Error::bad_input(format!(
             "'{pattern}' has none of the stream's columns, so no event was sent: the stream has {own}, and the file has {others}"
         )));
     }
     let is_unread =
         |name: &&str| !columns.iter().any(|column| column.path().starts_with(&format!("{name}.")));
-    let names =
-        Vec::from_iter(others.iter().map(|name| name.as_str()).filter(is_unread)).join(", ");
+    let names = Vec::from_iter(others.iter().copied().filter(is_unread)).join(", ");
     if !names.is_empty() {
         run.cx.note(&format!("the stream has no columns for these, so only the JSON of its events keeps them: {names}"));
     }
     // As texts they keep their characters.
-    let as_text = |name: &String| TargetColumn {
-        name: name.clone(),
+    let as_text = |name: &str| TargetColumn {
+        name: name.to_owned(),
         ty: Type::Text,
         format: None,
         zone: None,

@@ -334,12 +334,7 @@ pub(super) fn with_settings(cx: StatementContext<'_>, new: Constraints) -> Const
 
 /// Fails if a default can't be computed, or does not fit its column.
 pub(super) async fn check_defaults(run: &mut Run<'_>, table: &Table) -> Result<(), Error> {
-    let mut probe = Table {
-        columns: table.columns.clone(),
-        name: table.name.clone(),
-        owner: table.owner.clone(),
-        ..Table::default()
-    };
+    let mut probe = Table::new(&table.name, &table.owner, table.columns.clone());
     probe.columns.retain(|column| column.constraints.default.is_some());
     let Some(first) = probe.names().next().map(str::to_owned) else { return Ok(()) };
     probe.columns.iter_mut().for_each(|column| column.constraints.not_null = false);

@@ -4,7 +4,7 @@ use cortado_engine::sql::{
     Choice, Constraints, IndexKind, NewForeignKey, NewIndex, SqlState, StoredColumn, key_of,
 };
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Keys, ObjectKind, schema_of};
+use cortado_protocol::catalog::{Keys, schema_of};
 use cortado_sdk::Error;
 
 use super::integrity::{check_all_rows, keyed_by, update_index};
@@ -169,12 +169,7 @@ pub(super) async fn add_foreign_key(
 ) -> Result<(), Error> {
     admit(run, table).await?;
     let name = run.txn.in_path(run.cx.search_path().as_deref(), &new.table).await?;
-    let found = run
-        .txn
-        .resolve(&name)
-        .await?
-        .filter(|object| object.exists && object.kind == ObjectKind::Table);
-    let Some(found) = found else {
+    let Some(found) = run.txn.resolve_table(&name).await? else {
         let Some(kind) = run.txn.kind_of(&name).await? else {
             return run.txn.undefined(Kind::Table, &name).await;
         };

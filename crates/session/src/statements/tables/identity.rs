@@ -113,12 +113,8 @@ async fn free_name(
         let end = if number == 0 { "_seq".to_owned() } else { format!("_seq{number}") };
         let usual = stem[..stem.floor_char_boundary(63 - end.len())].to_owned() + &end;
         let name = format!("{schema}{}", written.unwrap_or(&usual));
-        let new = Table {
-            name,
-            owner: table.owner.clone(),
-            temporary: table.temporary,
-            ..Table::default()
-        };
+        let new =
+            Table { temporary: table.temporary, ..Table::new(&name, &table.owner, Vec::new()) };
         if run.txn.kind_of(&new.full_name()).await?.is_none() {
             return Ok(new.name);
         }

@@ -147,39 +147,35 @@ pub(crate) async fn insert_rows(run: &mut Run<'_>, insert: &Insert) -> Result<An
         && !insert.is_one_row
         && (is_by_index || !primary.is_empty())
         && run.cx.env.variables.settings().has(Choice::Revised);
-    if is_by_index || keeps_order || !table.extras.identities.is_empty() {
-        let is_loose = is_by_index || keeps_order;
-        let mut target = if is_loose { table.in_order() } else { table.clone() };
-        let mut new =
-            apart(|| stage_numbered(run, &mut target, insert, (given, queries), duplicates))
-                .await?;
-        table.widen(&new.columns)?;
-        run.describe_own_load(&table, &new);
-        let all_keys = keys.iter().cloned().chain((!primary.is_empty()).then_some(primary));
-        let order = keeps_order.then(|| WrittenOrder { rows: new.rows, keys: all_keys.collect() });
-        let answer = match conflict.filter(|_| is_by_index) {
-            Some(conflict) => {
-                apart(|| {
-                    add_by_index(run, &mut table, (&new, order), &insert.alias, (conflict, &keys))
-                })
-                .await?
-            }
-            None => {
-                if is_loose {
-                    let step = table.filled_from(&target.with_only(new.rows), STAGED, &[]);
-                    new = run.aside().write(&mut table, step.with(duplicates)).await?;
-                }
-                apart(|| add_rows(run, &mut table, (&new, order), &insert.alias, conflict)).await?
-            }
-        };
-        return Ok(detached_or(run, answer));
-    }
+    let is_loose = is_by_index || keeps_order;
+    // Rows that are not ready for their table are staged in a copy of it. No other client can resume that.
+    let mut copy = match is_loose {
+        true => Some(table.in_order()),
+        false => (!table.extras.identities.is_empty()).then(|| table.clone()),
+    };
     let rest =
         Rest::Insert { table: table.id, alias: insert.alias.clone(), conflict: conflict.cloned() };
-    let staging = StatementContext { rest: Some(&rest), ..run.cx };
-    let new = stage_rows(&mut run.with(staging), &mut table, given, queries, duplicates).await?;
+    let staging =
+        &mut run.with(StatementContext { rest: copy.is_none().then_some(&rest), ..run.cx });
+    let target = copy.as_mut().unwrap_or(&mut table);
+    let mut new =
+        apart(|| stage_numbered(staging, target, insert, (given, queries), duplicates)).await?;
+    if copy.is_some() {
+        table.widen(&new.columns)?;
+    }
     run.describe_own_load(&table, &new);
-    let answer = apart(|| add_rows(run, &mut table, (&new, None), &insert.alias, conflict)).await?;
+    let all_keys = keys.iter().cloned().chain((!primary.is_empty()).then_some(primary));
+    let order = keeps_order.then(|| WrittenOrder { rows: new.rows, keys: all_keys.collect() });
+    let alias = &insert.alias;
+    let answer = if let Some(conflict) = conflict.filter(|_| is_by_index) {
+        apart(|| add_by_index(run, &mut table, (&new, order), alias, (conflict, &keys))).await?
+    } else {
+        if let Some(loose) = copy.filter(|_| is_loose) {
+            let step = table.filled_from(&loose.with_only(new.rows), STAGED, &[]);
+            new = run.aside().write(&mut table, step.with(duplicates)).await?;
+        }
+        apart(|| add_rows(run, &mut table, (&new, order), alias, conflict)).await?
+    };
     Ok(detached_or(run, answer))
 }
 
@@ -188,7 +184,7 @@ fn detached_or(run: &Run<'_>, answer: Answer) -> Answer {
     load.map_or(answer, |load| Answer::Detached(load.job()))
 }
 
-/// Like [`stage_rows`], and gives the rows the numbers that they lack. No other client can resume that.
+/// Like [`stage_rows`], and gives the rows the numbers that they lack.
 async fn stage_numbered(
     run: &mut Run<'_>,
     table: &mut Table,

@@ -6,6 +6,7 @@ use cortado_protocol::part::Part;
 use cortado_sdk::Error;
 
 use crate::context::work::{PLAN, work_of};
+use crate::runner::rows_of;
 use crate::tables::{Table, WrittenOrder};
 use crate::{Answer, Rows, Run, StatementContext};
 
@@ -39,7 +40,7 @@ pub(crate) async fn returned_rows(
         return Ok(Some(Answer::Rows(rows)));
     }
     let ready = Box::pin(run.with(cx).ready(PLAN, work)).await.map_err(reworded)?;
-    let rows = Box::pin(run.with(cx).rows(ready)).await?;
+    let rows = rows_of(Box::pin(run.with(cx).compute(ready)).await?);
     Ok(Some(Answer::Rows(Rows { job: None, receipt: None, ..rows })))
 }
 

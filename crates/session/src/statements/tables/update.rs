@@ -42,12 +42,7 @@ pub(crate) async fn change_rows(run: &mut Run<'_>, change: &Change) -> Result<An
     if let Some(delta) = delta {
         Box::pin(follow_changes(run, table.id, vec![delta])).await?;
     }
-    let table = table.name;
-    Ok(returned.unwrap_or(if change.assignments.is_empty() {
-        Answer::Deleted { table, rows }
-    } else {
-        Answer::Updated { table, rows }
-    }))
+    Ok(returned.unwrap_or(Answer::of_change(change, table.name, rows)))
 }
 
 /// The first value of a query over the rows that a change finds. Each has its id as a hidden column.
