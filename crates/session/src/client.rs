@@ -79,13 +79,7 @@ pub(crate) enum Told {
 pub(crate) enum Question {
     Copy(String),
     Locate(Vec<String>),
-    Discover {
-        root: OsString,
-        pattern: String,
-        options: toml::Table,
-        types: Vec<(String, String)>,
-        depth: Depth,
-    },
+    Discover(Search),
     Scan {
         root: OsString,
         plan: String,
@@ -100,6 +94,16 @@ pub(crate) enum Question {
     Wait(JobSpec, OsString),
     /// May the next request change something?
     Consent,
+}
+
+/// The arguments of [`Finder::discover`](crate::Finder::discover).
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Search {
+    pub(crate) root: OsString,
+    pub(crate) pattern: String,
+    pub(crate) options: toml::Table,
+    pub(crate) types: Vec<(String, String)>,
+    pub(crate) depth: Depth,
 }
 
 impl Client {

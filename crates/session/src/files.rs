@@ -15,6 +15,7 @@ use cortado_sdk::Error;
 use serde::{Deserialize, Serialize};
 
 use self::machine::Machine;
+use crate::client::Search;
 use crate::listener::{Event, Listener};
 
 /// A session forgets the patterns and the columns of earlier statements once these take so many bytes.
@@ -148,10 +149,11 @@ impl<'o> Files<'o> {
             let applies =
                 |reading: &&Reading| reading.pattern.as_ref().is_none_or(|only| only == written);
             let keys = self.options.read.iter().filter(applies);
-            let keys = keys.map(|reading| (reading.key.clone(), reading.value.clone())).collect();
-            *found = machine
-                .discover(root.clone(), pattern, keys, self.options.types.clone(), *depth)
-                .await?;
+            let options =
+                keys.map(|reading| (reading.key.clone(), reading.value.clone())).collect();
+            let (root, types) = (root.clone().into(), self.options.types.clone());
+            *found =
+                machine.discover(Search { root, pattern, options, types, depth: *depth }).await?;
             if self.is_strict {
                 found.table.options.insert(FileTable::STRICT.to_owned(), true.into());
             }

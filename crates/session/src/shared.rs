@@ -26,7 +26,6 @@ use cortado_sdk::Error;
 use tokio::time::Instant;
 
 pub(crate) use self::blocks::BlockCache;
-use self::briefs::Briefs;
 use self::group::{Queue, Subject};
 use self::listing::Listing;
 pub(crate) use self::plans::Plans;
@@ -55,7 +54,7 @@ const TERMS_TIME: Duration = Duration::from_secs(1);
 pub struct Shared {
     pub(crate) views: ViewCache,
     pub(crate) plans: Plans,
-    pub(crate) briefs: Briefs,
+    pub(crate) briefs: Weighed<u64, Arc<briefs::Known>>,
     pub(crate) blocks: BlockCache,
     pub(crate) definitions: Weighed<JobId, Arc<ParsedDefinition>>,
     /// What loads say about themselves.
@@ -112,7 +111,7 @@ impl Shared {
         Self {
             views: ViewCache::default(),
             plans: Plans::within(bytes / 16 * 3),
-            briefs: Briefs::within(bytes / 8),
+            briefs: Weighed::within(bytes / 8),
             blocks: BlockCache::within(bytes / 16 * 10),
             definitions: Weighed::within(bytes / 32),
             descriptions: Weighed::within(bytes / 32),

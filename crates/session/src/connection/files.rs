@@ -67,9 +67,7 @@ impl ClientFiles {
                 json(machine.copy(&pattern, &options.data, &options.temporary).await?)
             }
             Question::Locate(patterns) => json(machine.locate(&options.data, patterns).await?),
-            Question::Discover { root, pattern, options, types, depth } => {
-                json(machine.discover(root.into(), pattern, options, types, depth).await?)
-            }
+            Question::Discover(search) => json(machine.discover(search).await?),
             Question::Scan { root, plan, rules } => {
                 json(machine.scan(root.into(), prepared(plan, rules)?).await?)
             }

@@ -4,14 +4,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cortado_dataset::{Depth, Discovered};
+use cortado_dataset::Discovered;
 use cortado_engine::sql::Prepared;
 use cortado_protocol::job::TableFiles;
 use cortado_sdk::Error;
 
 use super::finder::{Finder, OwnFiles};
 use super::pipes::Pipes;
-use crate::client::{Client, Question};
+use crate::client::{Client, Question, Search};
 
 pub(crate) enum Machine {
     Own(Arc<dyn Finder>, Pipes),
@@ -78,22 +78,13 @@ impl Machine {
     }
 
     /// Like [`Finder::discover`].
-    pub(crate) async fn discover(
-        &self,
-        root: PathBuf,
-        pattern: String,
-        options: toml::Table,
-        types: Vec<(String, String)>,
-        depth: Depth,
-    ) -> Result<Discovered, Error> {
+    pub(crate) async fn discover(&self, search: Search) -> Result<Discovered, Error> {
         match self {
-            Self::Own(finder, _) => finder.discover(root, pattern, options, types, depth).await,
-            Self::Client(client) => {
-                let root = root.into();
-                client
-                    .ask(Question::Discover { root, pattern, options, types, depth }, Vec::new())
-                    .await
+            Self::Own(finder, _) => {
+                let Search { root, pattern, options, types, depth } = search;
+                finder.discover(root.into(), pattern, options, types, depth).await
             }
+            Self::Client(client) => client.ask(Question::Discover(search), Vec::new()).await,
         }
     }
 

@@ -62,12 +62,8 @@ impl Run<'_> {
             let heads = views.iter().map(|(name, rows)| (name.clone(), rows.head())).collect();
             let question = Question::Stage { files: files.map(Into::into), views: heads };
             let rows = views.into_iter().map(|(_, rows)| rows).collect();
-            return Job::new(
-                prepared,
-                client.ask::<OsString>(question, rows).await?.into(),
-                machine,
-            )
-            .await;
+            let root: OsString = client.ask(question, rows).await?;
+            return Job::new(prepared, root.into(), machine).await;
         }
         let staging =
             Staging::of(self.cx.folder(), files.map(|root| &**root), views, Some(port)).await?;

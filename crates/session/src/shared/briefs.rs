@@ -8,13 +8,10 @@ use cortado_engine::brief::BriefPlan;
 use cortado_engine::sql::{Catalog, Origin, Work};
 use cortado_protocol::part::PartId;
 
-use super::weighed::Weighed;
 use crate::views::named::OpenView;
 
 /// Longer queries seldom come again, and seldom have few rows.
 const TEXT_BYTES: usize = 4 << 10;
-
-pub(crate) struct Briefs(Weighed<u64, Arc<Known>>);
 
 /// Some work without all that differs between its runs.
 #[derive(PartialEq)]
@@ -89,24 +86,16 @@ fn texts<'t>(work: &'t Work, with: Option<&'t String>) -> impl Iterator<Item = &
     work.queries().into_iter().map(|(_, query)| &query.text).chain(with)
 }
 
-impl Briefs {
-    pub(super) fn within(bytes: usize) -> Self {
-        Self(Weighed::within(bytes))
-    }
-
-    pub(crate) fn get(&self, key: u64) -> Option<Arc<Known>> {
-        self.0.get(&key)
-    }
-
-    pub(crate) fn insert(&self, key: u64, known: Known) {
-        let Template { work, catalog, .. } = &known.template;
+impl Known {
+    /// About how much memory it takes.
+    pub(crate) fn bytes(&self) -> usize {
+        let Template { work, catalog, .. } = &self.template;
         let of_views = catalog.views.values().map(|view| view.columns.len());
         let columns: usize =
             catalog.stored.values().map(|table| table.columns.len()).chain(of_views).sum();
-        let bytes = texts(work, catalog.with.as_ref()).map(String::len).sum::<usize>()
+        texts(work, catalog.with.as_ref()).map(String::len).sum::<usize>()
             + catalog.queries.values().map(|view| 2 * view.text.len()).sum::<usize>()
             + 512 * columns
-            + if let Verdict::Generic(plan) = &known.verdict { plan.bytes } else { 0 };
-        self.0.insert(key, Arc::new(known), bytes);
+            + if let Verdict::Generic(plan) = &self.verdict { plan.bytes } else { 0 }
     }
 }

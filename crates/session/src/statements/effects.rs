@@ -277,12 +277,8 @@ async fn lock(run: &mut Run<'_>, effect: Effect, key: Option<u64>) -> Result<Str
             if let Some(port) = &port {
                 port.step_aside().await?;
             }
-            let has_it = run
-                .runner
-                .effects
-                .locks
-                .lock(key, &run.txn.me(), catalog, effect == Effect::Lock)
-                .await?;
+            let (locks, waits) = (&mut run.runner.effects.locks, effect == Effect::Lock);
+            let has_it = locks.lock(key, &run.txn.me(), catalog, waits).await?;
             run.txn.enter_slow_queue().await.map(|()| has_it)?
         }
     };

@@ -9,6 +9,7 @@ use super::tables::constraints::{
     add_index, drop_indexes, release_keys, rename_constraint, taken_names,
 };
 use crate::context::work::work_of;
+use crate::tables::extras::Index;
 use crate::tables::{Extras, Table};
 use crate::{Answer, Run};
 
@@ -54,12 +55,8 @@ pub(super) async fn drop_index(
     let mut answer = Answer::Unchanged;
     for name in names {
         let Some((mut table, name)) = table_with(run, name, if_exists).await? else { continue };
-        if drop_indexes(run, &mut table, |index| {
-            index.name == name && index.kind != IndexKind::Constraint
-        })
-        .await?
-        .is_empty()
-        {
+        let is_meant = |index: &Index| index.name == name && index.kind != IndexKind::Constraint;
+        if drop_indexes(run, &mut table, is_meant).await?.is_empty() {
             let message = format!(
                 "'{name}' is a constraint; write ALTER TABLE {} DROP CONSTRAINT {name}",
                 table.name

@@ -27,16 +27,11 @@ pub(crate) async fn may_create(
     let access = run.txn.access().await?;
     let is_in_schema = access.rights.schema_of(name).is_some();
     // What others grant takes no name from the caller.
-    if !(access.reads_all() || is_in_schema || name.contains(':'))
-        && run
-            .txn
-            .relation(name)
-            .await
-            .ok()
-            .flatten()
-            .is_none_or(|other| other.target().keeper != access.name())
-    {
-        return Ok(true);
+    if !(access.reads_all() || is_in_schema || name.contains(':')) {
+        let other = run.txn.relation(name).await.ok().flatten();
+        if other.is_none_or(|other| other.target().keeper != access.name()) {
+            return Ok(true);
+        }
     }
     if let Some(object) = run.txn.named(name).await?.filter(|object| found == object.kind.into()) {
         run.txn.catalog().await?.read(object.id, &Keys::NONE);
@@ -338,13 +333,8 @@ pub(crate) async fn target_table(
 
 /// Checks that a view reads only what outlasts the session.
 pub(crate) fn check_lasting(sources: &Sources) -> Result<(), Error> {
-    match sources
-        .catalog
-        .stored
-        .keys()
-        .chain(sources.catalog.queries.keys())
-        .find_map(|key| key.strip_prefix(TEMPORARY))
-    {
+    let mut keys = sources.catalog.stored.keys().chain(sources.catalog.queries.keys());
+    match keys.find_map(|key| key.strip_prefix(TEMPORARY)) {
         Some(name) => Err(Error::coded(
             SqlState::UNSUPPORTED,
             format!(

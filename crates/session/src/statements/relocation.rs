@@ -64,12 +64,8 @@ async fn check_unowned(run: &mut Run<'_>, object: &Object, to: &Destination) -> 
     let extras = run.txn.extras(object.id).await?;
     let stays = matches!(to, Destination::Owner(owner) if *owner == object.owner);
     for id in extras.referrers.iter().filter(|_| extras.numbering.is_some() && !stays) {
-        if run
-            .txn
-            .linked_table(*id)
-            .await?
-            .is_some_and(|table| table.extras.belongings().any(|own| own == object.id))
-        {
+        let table = run.txn.linked_table(*id).await?;
+        if table.is_some_and(|table| table.extras.belongings().any(|own| own == object.id)) {
             let message = format!(
                 "the sequence '{}' goes with the table that owns it; alter that table",
                 object.name
@@ -204,14 +200,8 @@ async fn relink(run: &mut Run<'_>, ids: &BTreeMap<JobId, JobId>) -> Result<(), E
         (BTreeSet::new(), &mut run.txn.catalog().await?.deferrals.suspects);
     *suspects = suspects.iter().map(|id| *ids.get(id).unwrap_or(id)).collect();
     for new in ids.values() {
-        linked.extend(
-            run.txn
-                .extras(*new)
-                .await?
-                .linked()
-                .chain([*new])
-                .map(|id| *ids.get(&id).unwrap_or(&id)),
-        );
+        let extras = run.txn.extras(*new).await?;
+        linked.extend(extras.linked().chain([*new]).map(|id| *ids.get(&id).unwrap_or(&id)));
     }
     for id in linked {
         if run.txn.extras(id).await?.are_binding() {
@@ -258,20 +248,15 @@ async fn claim(run: &mut Run<'_>, new: &Object) -> Result<(), Error> {
     make_room(run, new.kind, &name, false, false).await?;
     take_name(run.txn, &name).await?;
     run.txn.act_as_before(outer);
-    let is_taken = run
-        .txn
-        .catalog()
-        .await?
-        .names()
-        .iter()
-        .any(|listed| listed.state.has_data() && listed.is_called(&new.owner, &new.name));
-    let taken = || {
-        format!(
-            "'{}' has a stream or a materialized view '{}'; rename one of them first",
-            new.owner, new.name
-        )
-    };
-    if is_taken { Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(taken()))) } else { Ok(()) }
+    let names = run.txn.catalog().await?.names();
+    let Object { owner, name, .. } = new;
+    if names.iter().any(|listed| listed.state.has_data() && listed.is_called(owner, name)) {
+        let message = format!(
+            "'{owner}' has a stream or a materialized view '{name}'; rename one of them first"
+        );
+        return Err(Error::Conflict(SqlState::DUPLICATE_TABLE.with(message)));
+    }
+    Ok(())
 }
 
 /// Lets the plain views of all owners read an object under its new name.

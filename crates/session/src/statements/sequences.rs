@@ -2,7 +2,7 @@
 
 pub(crate) mod numbers;
 
-use cortado_engine::sql::{Generated, Privileges, SequenceOptions, SqlState};
+use cortado_engine::sql::{Privileges, SequenceOptions, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
@@ -91,12 +91,7 @@ async fn set_owner(
     let sequence = run.txn.table(id, &Keys::NONE).await?;
     for referrer in &sequence.extras.referrers {
         let Some(mut old) = run.txn.linked_table(*referrer).await? else { continue };
-        if old
-            .extras
-            .identities
-            .iter()
-            .any(|own| own.sequence == id && own.generated != Generated::Serial)
-        {
+        if old.extras.has_identity_of(id) {
             return Err(Error::coded(
                 SqlState::UNSUPPORTED,
                 "the sequence of an identity stays with its column",

@@ -138,15 +138,10 @@ async fn take_moment(run: &mut Run<'_>, streams: &[NamedStream]) -> Result<(), E
         }
         run.txn.pin_cuts(streams.to_vec(), terms::random()).await?;
         let access = run.txn.access().await?;
-        let objects = Vec::from_iter(
-            run.txn
-                .catalog()
-                .await?
-                .objects()
-                .filter(|object| object.exists && object.kind == ObjectKind::Table)
-                .filter(|object| access.keeps((*object).into()))
-                .map(|object| object.id),
-        );
+        let tables = run.txn.catalog().await?.objects().filter(|object| {
+            object.exists && object.kind == ObjectKind::Table && access.keeps((*object).into())
+        });
+        let objects = Vec::from_iter(tables.map(|object| object.id));
         let mut has_contents = true;
         for id in objects {
             has_contents &= run.txn.object(id, &Keys::NONE).await.is_ok();

@@ -82,14 +82,8 @@ pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answ
         return not_created(run, Kind::View, &name, new.if_not_exists, error).await;
     }
     if has_twin(run.txn, &name).await? {
-        let own = run
-            .txn
-            .streams()
-            .await?
-            .1
-            .views_of(stream.job())
-            .into_iter()
-            .find(|view| view.bare == name);
+        let views = run.txn.streams().await?.1.views_of(stream.job());
+        let own = views.into_iter().find(|view| view.bare == name);
         own.ok_or_else(Error::stale)?.delete(&*port).await?;
         let message =
             format!("another statement has created '{name}' at the same time; choose another name");

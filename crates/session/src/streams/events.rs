@@ -210,28 +210,20 @@ impl Events {
 }
 
 struct Writer<'s> {
-    schema: &'s StreamSchema,
-    schemas: &'s SchemaSet,
-    form: &'s Form,
+    events: &'s Events,
     assigner: Assigner<'s>,
     /// The place of the time of arrival among the values, if a statement gives it.
     arrival: Option<usize>,
     /// The places and the names of the values whose columns have a number as their default.
     defaulted: Vec<(usize, &'s String)>,
-    zone: &'s TimeZone,
-    /// The places and the types of the values that become instants by that zone, or texts of instants.
+    /// The places and the types of the values that become instants by the zone, or texts of instants.
     local: Vec<(usize, Type)>,
-    arrival_ms: i64,
-    now_ms: i64,
 }
 
 impl<'s> Writer<'s> {
-    fn new(
-        Events { validator, form, zone, arrival_ms, now_ms, .. }: &'s Events,
-        rows: &Rows,
-    ) -> Result<Self, Error> {
-        let Validator { schema, schemas, .. } = &**validator;
-        let names = match form {
+    fn new(events: &'s Events, rows: &Rows) -> Result<Self, Error> {
+        let schema = &events.validator.schema;
+        let names = match &events.form {
             Form::Values(names) | Form::Corrections(names) => &names[..],
             Form::Copies | Form::Checked => &[],
         };
@@ -242,7 +234,7 @@ impl<'s> Writer<'s> {
             schema.columns.find(name).is_ok_and(|column| column.ty() == other)
         };
         let local = (0..wanted.len())
-            .filter(|at| *zone != TimeZone::UTC && is_local(wanted[*at]))
+            .filter(|at| events.zone != TimeZone::UTC && is_local(wanted[*at]))
             .map(|at| (at, wanted[at].1))
             .collect();
         let has_default = |(_, name): &(usize, &String)| {
@@ -256,33 +248,20 @@ impl<'s> Writer<'s> {
         arrival.into_iter().for_each(|at| _ = wanted.remove(at));
         let assigner = Assigner::new(&schema.columns, &wanted)
             .map_err(|why| Error::coded(SqlState::UNDEFINED_COLUMN, why.message))?;
-        let (arrival_ms, now_ms) = (*arrival_ms, *now_ms);
-        Ok(Self {
-            schema,
-            schemas,
-            form,
-            assigner,
-            arrival,
-            defaulted,
-            zone,
-            local,
-            arrival_ms,
-            now_ms,
-        })
+        Ok(Self { events, assigner, arrival, defaulted, local })
     }
 
     fn event_in_zone(&self, values: &Values<'_>) -> Result<Event, BadRow> {
         if self.local.is_empty() {
             return self.event(values);
         }
+        let zone = &self.events.zone;
         let converted = |(at, ty): &(usize, Type)| {
             let mut text = Vec::new();
             match ty {
-                Type::Timestamp => {
-                    zoned::write(instant::parse(values[*at]?)?, self.zone, &mut text)
-                }
+                Type::Timestamp => zoned::write(instant::parse(values[*at]?)?, zone, &mut text),
                 _ => Type::Timestamp
-                    .write(zoned::parse(values[*at]?.trim_ascii(), self.zone)?.into(), &mut text),
+                    .write(zoned::parse(values[*at]?.trim_ascii(), zone)?.into(), &mut text),
             }
             Some((*at, text))
         };
@@ -296,7 +275,7 @@ impl<'s> Writer<'s> {
         if let Some((_, name)) = self.defaulted.iter().find(|(at, _)| values[*at].is_none()) {
             return Err(BadRow::NullForDefault((*name).clone()));
         }
-        let (target, json) = match self.form {
+        let (target, json) = match &self.events.form {
             Form::Values(_) => {
                 let own = values
                     .iter()
@@ -304,7 +283,7 @@ impl<'s> Writer<'s> {
                     .filter(|(at, _)| Some(*at) != self.arrival)
                     .map(|(_, value)| *value);
                 let arrived = self.arrival.and_then(|at| values[at]).map(String::from_utf8_lossy);
-                let at_ms = arrived.map_or(Ok(self.arrival_ms), |text| {
+                let at_ms = arrived.map_or(Ok(self.events.arrival_ms), |text| {
                     parse_time(&text)
                         .or_else(|| parse_time(&(text.replacen(' ', "T", 1) + "Z")))
                         .ok_or_else(|| BadRow::NoTime(text.to_string()))
@@ -331,7 +310,7 @@ impl<'s> Writer<'s> {
         if json.len() > EVENT_BYTES {
             return Err(BadRow::TooLong);
         }
-        let (target, effect) = match self.form {
+        let (target, effect) = match &self.events.form {
             Form::Values(_) | Form::Copies => (self.check(&target, &json)?, Effect::Inserts),
             Form::Corrections(names) if names.is_empty() => (target, Effect::Deletes),
             Form::Corrections(_) => (target, Effect::Updates),
@@ -342,17 +321,18 @@ impl<'s> Writer<'s> {
 
     /// Checks a new event that has arrived at the time of a target. Returns its id, its time and its horizon.
     fn check(&self, arrival: &Target, json: &[u8]) -> Result<Target, BadRow> {
+        let Validator { schema, schemas, .. } = &*self.events.validator;
         let mut line = Vec::new();
-        if self.schema.plan.has_arrival_times() {
+        if schema.plan.has_arrival_times() {
             arrival.write(&mut line);
         }
         line.extend(json);
-        check_inserted(&self.schema.plan, self.schemas, self.now_ms, &line).map_err(|letter| {
+        check_inserted(&schema.plan, schemas, self.events.now_ms, &line).map_err(|letter| {
             if let Defect::Check { constraint, .. } = letter.defect {
                 return BadRow::Misfit(ValueError::Check(constraint));
             }
             let is_null = matches!(letter.defect, Defect::NoValue { .. });
-            let letter = letter.explain(self.schemas);
+            let letter = letter.explain(schemas);
             BadRow::Invalid { reason: letter.reason, path: letter.path, is_null }
         })
     }
@@ -362,7 +342,8 @@ impl<'s> Writer<'s> {
     fn check_update(&self, target: &Target, old: &[u8], new: &[u8]) -> Result<(), BadRow> {
         let check = |json| self.check(target, json);
         let Err(why) = check(new) else { return Ok(()) };
-        self.schema.columns.check_update(old, new, target.at_ms).map_err(BadRow::Misfit)?;
+        let columns = &self.events.validator.schema.columns;
+        columns.check_update(old, new, target.at_ms).map_err(BadRow::Misfit)?;
         if check(old).is_ok() { Err(why) } else { Ok(()) }
     }
 }

@@ -106,6 +106,13 @@ impl Extras {
         self.identities.iter().find(|identity| identity.column == column)
     }
 
+    /// Whether a sequence is that of an identity. Those of `serial` and of defaults can leave their columns.
+    pub(crate) fn has_identity_of(&self, sequence: JobId) -> bool {
+        self.identities
+            .iter()
+            .any(|own| own.sequence == sequence && own.generated != Generated::Serial)
+    }
+
     /// Forgets the other tables that are `gone`. Returns the constraints and defaults that it loses, in words.
     pub(crate) fn forget(
         &mut self,

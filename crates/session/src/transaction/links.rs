@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cortado_engine::sql::{Generated, HIDDEN, SqlState};
+use cortado_engine::sql::{HIDDEN, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, Object, ObjectKind};
 use cortado_sdk::Error;
@@ -77,14 +77,9 @@ impl Transaction {
     ) -> Result<(), Error> {
         let mut open = vec![id];
         while let Some(id) = open.pop() {
-            let found = self
-                .catalog()
-                .await?
-                .object(id)
-                .map(|own| own.exists && own.kind == ObjectKind::Table);
-            let Some(is_table) = found else { continue };
+            let Some(object) = self.catalog().await?.object(id) else { continue };
             let (mut name, mut extras) = (String::new(), Extras::default());
-            if is_table {
+            if object.exists && object.kind == ObjectKind::Table {
                 let object = self.completed(id).await?;
                 (name, extras) = (object.name.clone(), extras_of(object));
             }
@@ -108,12 +103,7 @@ impl Transaction {
         for (id, (name, referrers)) in &dropped.0 {
             for child in referrers.iter().filter(|child| !dropped.0.contains_key(child)) {
                 let Some(mut child) = self.linked_table(*child).await? else { continue };
-                if child
-                    .extras
-                    .identities
-                    .iter()
-                    .any(|own| own.sequence == *id && own.generated != Generated::Serial)
-                {
+                if child.extras.has_identity_of(*id) {
                     let message = format!(
                         "an identity of the table '{}' needs '{name}'; write ALTER COLUMN … DROP IDENTITY",
                         child.name
@@ -143,13 +133,10 @@ impl Transaction {
         child: JobId,
         refers: bool,
     ) -> Result<(), Error> {
-        if let Some(mut parent) = self.linked_table(parent).await?
-            && if refers {
-                parent.extras.referrers.insert(child)
-            } else {
-                parent.extras.referrers.remove(&child)
-            }
-        {
+        let Some(mut parent) = self.linked_table(parent).await? else { return Ok(()) };
+        let referrers = &mut parent.extras.referrers;
+        let has_changed = if refers { referrers.insert(child) } else { referrers.remove(&child) };
+        if has_changed {
             self.catalog().await?.write(&parent, &Keys::NONE);
         }
         Ok(())

@@ -81,7 +81,7 @@ impl Run<'_> {
         catalog.parameters.clear();
         let mut template = Template::new(general, is_shape, catalog, parameters.signature());
         let (key, mut sources) = (template.key(&self.txn.me()), Sources::default());
-        let known = shared.briefs.get(key);
+        let known = shared.briefs.get(&key);
         let last_view = known.as_ref().and_then(|known| lock(&known.view).upgrade());
         if let Some(view) = last_view.filter(|_| scope != Scope::Step) {
             Box::pin(self.txn.begin_look_up(&view.named)).await?;
@@ -149,10 +149,8 @@ impl Run<'_> {
             (_, Some(_)) => Verdict::Custom,
         };
         (catalog.parameters, catalog.context) = Default::default();
-        self.txn
-            .shared()
-            .briefs
-            .insert(key, Known { template, names, verdict, view: Default::default() });
+        let known = Arc::new(Known { template, names, verdict, view: Default::default() });
+        self.txn.shared().briefs.insert(key, Arc::clone(&known), known.bytes());
         Ok(plan)
     }
 

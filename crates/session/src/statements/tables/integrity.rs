@@ -233,12 +233,8 @@ async fn lost_keys(
 ) -> Result<Vec<(JobId, ForeignKey)>, Error> {
     let mut all = Vec::new();
     for id in table.extras.referrers.iter().filter(|_| delta.kind != Changed::Inserted) {
-        let keys = run
-            .txn
-            .linked_table(*id)
-            .await?
-            .into_iter()
-            .flat_map(|child| child.extras.foreign_keys);
+        let Some(child) = run.txn.linked_table(*id).await? else { continue };
+        let keys = child.extras.foreign_keys.into_iter();
         let lost =
             keys.filter(|key| key.table == table.id && delta.changes(Side::Old, &key.referenced));
         all.extend(lost.map(|key| (*id, key)));
