@@ -129,7 +129,7 @@ impl Served {
             returned
         };
         let attended = end.attend(run).await;
-        if let Some(returned) = end.settle(attended, &mut self.session).await?.transpose()? {
+        if let Some(returned) = end.settle(attended, &mut self.session).await? {
             self.permit.wait_for_client(returned.bytes(), end.give(returned)).await?;
         }
         self.permit.end().await;

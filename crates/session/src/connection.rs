@@ -18,6 +18,7 @@ mod client_end;
 mod files;
 mod line;
 mod node_end;
+mod recovery;
 
 pub use self::calls::{Connection, Nodes};
 pub use self::node_end::NodeEnd;

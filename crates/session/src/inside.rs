@@ -83,7 +83,8 @@ impl Inside {
     /// A client of the same node that asks as `caller`.
     #[must_use]
     pub fn acting_as(&self, caller: Caller) -> Self {
-        Self { sender: caller.clone(), caller, ..self.clone() }
+        let (node, client) = (Arc::clone(&self.node), self.client.clone());
+        Self { node, client, sender: caller.clone(), caller, ..*self }
     }
 
     /// The same client for a [`Session`], which checks the rights of a caller with a name. Nothing else may use it.

@@ -180,7 +180,7 @@ async fn serve(seat: Arc<Connection>, channel: End) -> Result<(), Error> {
         let served = session.serve(call, Ok(script.clone()), &client);
         let attended = end.attend(served).await;
         if let Some(returned) = end.settle(attended, &mut session).await? {
-            end.give(returned?).await?;
+            end.give(returned).await?;
         }
     }
 }

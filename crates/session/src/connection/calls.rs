@@ -1,11 +1,4 @@
-//! A client's calls to its session, and what becomes of them when the node is lost.
-//!
-//! | the session | then |
-//! |---|---|
-//! | has a transaction, temporary tables or locks | the statement fails, and these are gone |
-//! | has begun a job that stores this client's files | the client finishes the job, and another node commits it once |
-//! | was allowed to change something, without an idempotency key | the outcome is unknown |
-//! | is in any other state | another node runs the statement, and takes over the job of a query over files |
+//! A client's calls to its session. One that loses its node goes on as [`recovery`] says.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,13 +9,14 @@ use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::frame::Channel;
-use cortado_protocol::job::JobStatus;
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::requests::status_after;
 use cortado_sdk::{Error, Reply};
 use futures_util::future::BoxFuture;
 
 use super::client_end::ClientEnd;
 use super::files::{ClientFiles, prepared};
+use super::recovery::{Facts, Recovery, recovery};
 use crate::client::failure::Failure;
 use crate::client::step::Step;
 use crate::client::{Question, STALL, Told};
@@ -286,7 +280,7 @@ impl Connection {
         called
     }
 
-    /// Makes a call at one node after the other, as the table in this module's header says.
+    /// Makes a call at one node after the other.
     async fn call_anywhere(
         &mut self,
         mut request: Request,
@@ -327,34 +321,43 @@ impl Connection {
                     patience -= STALL;
                     why
                 }
-                Ok(Ended::Lost(why)) if !self.is_bound() => {
+                Ok(Ended::Lost(why)) => {
                     losses += 1;
                     why
-                }
-                Ok(Ended::Lost(why)) => {
-                    let error = lost_session(&why, self.is_in_transaction(), self.has_belongings);
-                    self.lose(statement);
-                    return Err(if may_have_committed { unknown_outcome(&why) } else { error });
                 }
                 Err(error) => {
                     self.lose(statement);
                     return Err(self.give_up(error, statement, listener));
                 }
             };
-            self.end = None;
-            if let Some(error @ Error::Unreachable(_)) = own_error {
+            // A call that only commits a job can always run again.
+            let is_statement = matches!(request, Request::Execute { .. });
+            let job = self.files.job.clone().filter(|_| is_statement);
+            let is_detached =
+                |(spec, _): &(Arc<JobSpec>, _)| self.files.options.detach && !spec.job.is_writer();
+            let facts = Facts {
+                is_bound: self.is_bound(),
+                may_have_committed: may_have_committed && is_statement,
+                has_idempotency_key: self.preferences.idempotency_key.is_some(),
+                has_detached_job: job.as_ref().is_some_and(is_detached),
+                has_storing_job: is_statement && self.files.stores(),
+            };
+            let had_belongings = self.has_belongings;
+            self.lose(statement);
+            if !facts.is_bound
+                && let Some(error @ Error::Unreachable(_)) = own_error
+            {
                 return Err(self.give_up(error, statement, listener));
             }
-            let is_repeatable = !may_have_committed || self.preferences.idempotency_key.is_some();
-            match (self.files.job.clone(), &mut request) {
-                (Some((spec, root)), Request::Execute { .. })
-                    if self.files.options.detach && !spec.job.is_writer() =>
-                {
+            match (recovery(facts), job) {
+                (Recovery::Fail, _) => return Err(lost_session(&why, had_belongings)),
+                (Recovery::Doubt, _) => return Err(unknown_outcome(&why)),
+                (Recovery::Detach, Some((spec, root))) => {
                     let sent = self.nodes.upload(&spec, &root, listener).await;
                     sent.map_err(|error| self.give_up(error, statement, listener))?;
                     return Ok((Outcome::Answer(Answer::Detached(spec.job)), Vec::new()));
                 }
-                (Some((spec, root)), Request::Execute { .. }) if self.files.stores() => {
+                (Recovery::Finish, Some((spec, root))) => {
                     let done = async {
                         self.nodes.upload(&spec, &root, listener).await?;
                         self.nodes.wait(&spec, &root, listener).await
@@ -369,11 +372,11 @@ impl Connection {
                         Err(error) => return Err(self.give_up(error, statement, listener)),
                     }
                 }
-                (_, Request::Execute { .. }) if !is_repeatable => {
-                    return Err(unknown_outcome(&why));
+                (_, job) => {
+                    if let Request::Execute { adopted, .. } = &mut request {
+                        *adopted = job.map(|(spec, _)| spec.job);
+                    }
                 }
-                (job, Request::Execute { adopted, .. }) => *adopted = job.map(|(spec, _)| spec.job),
-                _ => {}
             }
             if losses == LOSSES {
                 return Err(self.give_up(self.nodes.unreachable(&why), statement, listener));
@@ -446,16 +449,16 @@ impl Connection {
             end.script.as_ref().is_some_and(|last| std::ptr::eq(last.text(), script.text()))
         };
         let unsent = script.filter(|script| !is_sent(script));
-        let Options { data, types, read, detach, parameters, .. } = files.options.clone();
+        let Options { data, types, read, detach, parameters, .. } = &files.options;
         let mut message = Some(ToNode::Call(Box::new(Call {
             text: unsent.map(|script| script.text().to_owned()),
             request: request.clone(),
             preferences: preferences.clone(),
             data: data.into(),
-            types,
-            read,
-            detach: detach && matches!(request, Request::Execute { .. }),
-            parameters,
+            types: types.clone(),
+            read: read.clone(),
+            detach: *detach && matches!(request, Request::Execute { .. }),
+            parameters: parameters.clone(),
             patience,
             kept: self.kept.clone().filter(|_| !end.has_kept),
             has_failed: self.has_failed == Some(true),
@@ -523,14 +526,13 @@ fn answer_of((outcome, mut rows): (Outcome, Vec<Csv>)) -> Result<Answer, Error> 
 }
 
 /// The error of a statement whose session has ended with a transaction, or with temporary tables or locks.
-fn lost_session(why: &str, has_transaction: bool, has_belongings: bool) -> Error {
-    match (has_transaction, has_belongings) {
-        (true, false) => Error::Conflict(SqlState::SERIALIZATION.with(format!(
+fn lost_session(why: &str, had_belongings: bool) -> Error {
+    match had_belongings {
+        false => Error::Conflict(SqlState::SERIALIZATION.with(format!(
             "{why}, so the transaction is rolled back; nothing was stored, so run it again"
         ))),
-        (_, true) => Error::unreachable(format!(
+        true => Error::unreachable(format!(
             "{why}, and with it its temporary tables and advisory locks; the statement has stored nothing"
         )),
-        (false, false) => Error::unreachable(why),
     }
 }

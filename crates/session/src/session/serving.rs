@@ -5,7 +5,8 @@ use std::sync::Arc;
 use cortado_engine::sql::{Assigned, Lifetime, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::rights::Right;
-use cortado_sdk::{Error, Reply, requests};
+use cortado_sdk::{Error, requests};
+use futures_util::future::BoxFuture;
 
 use super::Session;
 use crate::client::Client;
@@ -44,13 +45,13 @@ impl Session {
         call: Call,
         script: Result<Script, Error>,
         client: &'a Client,
-    ) -> Reply<'a, Returned> {
+    ) -> BoxFuture<'a, Returned> {
         Box::pin(async move {
             client.begin_call(call.patience);
             let request = call.request.clone();
             let script = match script.and_then(|script| self.take_over(call).map(|()| script)) {
                 Ok(script) => script,
-                Err(error) => return Ok(self.refuse(&error)),
+                Err(error) => return self.refuse(&error),
             };
             let outcome = self.answer(request, &script, client).await;
             if outcome.is_err() && !client.has_job() {
@@ -61,7 +62,7 @@ impl Session {
                 Ok((outcome, rows)) => (Ok(outcome), rows),
                 Err(error) => (Err(Failure::from(&error)), None),
             };
-            Ok(Returned { outcome, standing: self.standing(), rows })
+            Returned { outcome, standing: self.standing(), rows }
         })
     }
 
