@@ -7,14 +7,13 @@ use cortado_protocol::access::{Access, AccessRequest, Expiries, Scopes, ScramKey
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::frame;
 use cortado_protocol::rights::Role;
-use cortado_sdk::requests;
+use cortado_sdk::{Requests, requests};
 use cortado_transport::{Profile, checked_name};
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
 use ring::{hmac, pbkdf2};
 
 use crate::authorities::{Authorities, fingerprint_of, internal};
-use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 /// The start of every token, by which people and scanners for secrets recognize one.
@@ -88,15 +87,10 @@ pub(crate) async fn add_token(
         (None, Some(keys)) => AccessRequest::AddWithScram(token, keys),
         (None, None) => AccessRequest::AddPublisher(token, streams.to_vec()),
     };
-    accepted(cluster, request).await?;
+    cluster.demand(ClientRequest::Access(request)).await?;
     let detail = format!("token {:016x} with the role {role}", made.id);
-    record(
-        cluster,
-        "CREATE TOKEN",
-        name,
-        [detail].iter().chain(streams).cloned().collect::<Vec<_>>().join(", "),
-    )
-    .await;
+    let detail = [&[detail], streams].concat().join(", ");
+    record(cluster, "CREATE TOKEN", name, detail).await;
     Ok(made)
 }
 
@@ -137,11 +131,11 @@ fn new_token(name: &str, role: Role) -> Result<(Token, NewToken), Error> {
 
 /// The valid tokens without their hashes, the streams of publishers, and the times at which tokens expire.
 pub(crate) async fn tokens(cluster: &Cluster) -> Result<(Vec<Token>, (Scopes, Expiries)), Error> {
-    match cluster.request(&ClientRequest::Access(AccessRequest::List)).await? {
+    match cluster.ask(ClientRequest::Access(AccessRequest::List)).await? {
         (ClientResponse::Access(tokens), tail) => {
             Ok((tokens, frame::from_postcard(&tail).map_err(internal)?))
         }
-        (other, _) => Err(unexpected(&other)),
+        _ => Err(Error::unexpected()),
     }
 }
 
@@ -169,7 +163,7 @@ pub(crate) async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Err
             path.to_owned()
         };
         let certificate = fingerprint_of(&file)?;
-        accepted(cluster, AccessRequest::Revoke(certificate)).await?;
+        cluster.demand(ClientRequest::Access(AccessRequest::Revoke(certificate))).await?;
         cluster.bar(certificate);
         record(cluster, "REVOKE CERTIFICATE", &format!("{certificate:016x}"), what.to_owned())
             .await;
@@ -186,7 +180,7 @@ pub(crate) async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Err
         Ok((all, _)) => all.into_iter().find(|token| token.id == id).map(|token| token.name),
         Err(_) => Some(format!("{id:016x}")),
     };
-    accepted(cluster, AccessRequest::RevokeToken(id)).await?;
+    cluster.demand(ClientRequest::Access(AccessRequest::RevokeToken(id))).await?;
     if let Some(name) = name {
         record(cluster, "REVOKE TOKEN", &name, format!("token {id:016x}")).await;
     }
@@ -197,13 +191,6 @@ pub(crate) async fn revoke(cluster: &Cluster, what: &str) -> Result<Revoked, Err
 async fn record(cluster: &Cluster, action: &str, object: &str, detail: String) {
     let note = requests::note(action, object.to_owned(), detail);
     requests::record(cluster, note).await.inspect(|warning| tracing::error!("{warning}"));
-}
-
-async fn accepted(cluster: &Cluster, request: AccessRequest) -> Result<(), Error> {
-    match cluster.request(&ClientRequest::Access(request)).await? {
-        (ClientResponse::Accepted, _) => Ok(()),
-        (other, _) => Err(unexpected(&other)),
-    }
 }
 
 /// The id of a token, from itself or from its id.

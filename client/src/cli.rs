@@ -193,7 +193,7 @@ async fn run_with(
             cluster_commands::address(&cluster, port, all, output).await
         }
         Command::Ring => cluster_commands::ring(&cluster, output).await,
-        Command::Log { follow } => log_command::log(cluster, follow, output).await,
+        Command::Log { follow } => log_command::log(&cluster, follow, output).await,
         Command::Drain { node } => cluster_commands::drain(&cluster, node, output).await,
         Command::Recover => catalog_command::recover(&cluster, asks || global.yes, output).await,
         Command::Forget { node } => cluster_commands::forget(&cluster, node, output).await,

@@ -2,7 +2,6 @@
 //! answered, one connection to each, and requests that move on to the next node when one does not
 //! answer. All commands use it.
 
-mod address;
 mod connections;
 mod link;
 mod race;
@@ -35,6 +34,7 @@ use cortado_transport::Profile;
 use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
+use tokio::net::lookup_host;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -80,16 +80,16 @@ pub struct Target {
 /// when needed and keeps them. Each call that asks the cluster fails with [`Error::Unreachable`] if no node answers
 /// within [`Target::patience`].
 pub struct Cluster {
-    name: String,
-    caller: Caller,
+    pub(crate) name: String,
+    pub(crate) caller: Caller,
     seeds: Vec<String>,
     /// Addresses at which clients reach nodes, where they differ from the nodes' own.
     published: BTreeMap<NodeId, SocketAddr>,
     /// Whether the user gave no addresses, so that any node may be asked.
     any_node: bool,
-    patience: Duration,
+    pub(crate) patience: Duration,
     upload_rate: Option<NonZeroU64>,
-    batch_bytes: usize,
+    pub(crate) batch_bytes: usize,
     connections: Connections,
     revocations: Revocations,
     /// The addresses that are asked for revocations, and whether they were.
@@ -112,12 +112,6 @@ struct Known {
 type Overview = (ClusterView, Versions, Option<CatalogStatus>, PgAddrs, Option<Tolerance>);
 
 impl Cluster {
-    /// This client's identity, from its certificate.
-    #[must_use]
-    pub(crate) fn caller(&self) -> &Caller {
-        &self.caller
-    }
-
     /// Reads the profile. Nothing is sent yet.
     ///
     /// # Errors
@@ -165,23 +159,6 @@ impl Cluster {
         Self::new(&Target { profile: Some(dir.to_owned()), ..Target::default() })
     }
 
-    /// The cluster's name.
-    #[must_use]
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// How long the cluster may be silent before it counts as unreachable.
-    #[must_use]
-    pub(crate) fn patience(&self) -> Duration {
-        self.patience
-    }
-
-    /// The size that batches of an upload aim for.
-    pub(crate) fn batch_bytes(&self) -> usize {
-        self.batch_bytes
-    }
-
     /// The members in the view of any node, remembered for later requests. If that node does not
     /// see half of them or more, the others are asked too: the network may be cut, and that node
     /// may be on the smaller side.
@@ -194,7 +171,7 @@ impl Cluster {
 
     /// Like [`Cluster::view`], with the versions that the same node knows, and the state of the catalog.
     pub(crate) async fn overview(&self) -> Result<Overview, Error> {
-        let mut seen = match self.request(&ClientRequest::Cluster).await? {
+        let mut seen = match self.ask(ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
             _ => return Err(Error::unexpected()),
         };
@@ -212,7 +189,7 @@ impl Cluster {
         let missed = view.members.iter().filter(|member| member.state == MemberState::Down);
         let asked = join_all(missed.map(|member| async {
             let addr = member.client_addr;
-            match self.ask(addr, &ClientRequest::Cluster, HEAD_START).await {
+            match self.ask_node(addr, &ClientRequest::Cluster, HEAD_START).await {
                 Ok((ClientResponse::Cluster(view), tail)) => Some((addr, self.seen(view, &tail))),
                 _ => None,
             }
@@ -245,17 +222,6 @@ impl Cluster {
         )
     }
 
-    /// The members in a state, in the last [`Cluster::view`].
-    #[must_use]
-    pub(crate) fn members(&self, state: MemberState) -> Vec<(NodeId, SocketAddr)> {
-        let known = lock(&self.known);
-        let members = known.view.iter().flat_map(|view| &view.members);
-        members
-            .filter(|member| member.state == state)
-            .map(|member| (member.id, member.client_addr))
-            .collect()
-    }
-
     /// Learns the revocations of two nodes, since a revoked node does not report itself. Silent nodes delay this only
     /// shortly: a client must work with the last node that is up.
     async fn ask_witnesses(&self) {
@@ -277,8 +243,8 @@ impl Cluster {
             // A node logs each handshake that is given up.
             tokio::time::sleep(HEAD_START / 2).await;
         }
-        let addr = address::resolve(witness).await.ok()?.into_iter().next()?;
-        self.ask(addr, &ClientRequest::Cluster, VIEW_TIMEOUT).await.ok().map(drop)
+        let addr = lookup_host(witness).await.ok()?.next()?;
+        self.ask_node(addr, &ClientRequest::Cluster, VIEW_TIMEOUT).await.ok().map(drop)
     }
 
     /// Refuses the node with a certificate from now on, as do later users of the profile.
@@ -298,20 +264,16 @@ impl Cluster {
     }
 
     /// Sends a request to any node. It tries the next node when one does not answer, and asks again
-    /// while the answer is "not now".
+    /// while the answer is "not now". Its future is large, so callers take the boxed one of [`Requests::ask`].
     ///
     /// # Errors
     /// The error that a node answers; [`Error::Unreachable`] if there was no other answer within
     /// the cluster's patience.
-    pub(crate) async fn request(
-        &self,
-        request: &ClientRequest,
-    ) -> Result<(ClientResponse, Bytes), Error> {
+    async fn request(&self, request: &ClientRequest) -> Result<(ClientResponse, Bytes), Error> {
         self.witnessed.get_or_init(|| self.ask_witnesses()).await;
         let deadline = Instant::now() + self.patience;
         let timeout = answer_timeout(request);
         let mut silence = Causes::default();
-        // An earlier answer of a node is a better reason than a later timeout.
         let mut said = None;
         loop {
             // A dead node does not answer a dial. So nodes that take a connection at once are asked
@@ -329,7 +291,7 @@ impl Cluster {
                     turns.push_back((addr, false));
                     continue;
                 }
-                let answer = self.ask(addr, request, timeout.min(left));
+                let answer = self.ask_node(addr, request, timeout.min(left));
                 let answer = tokio::select! {
                     answer = answer => answer,
                     silence = self.silence_of(addr), if at_once && !asks_view => Err(silence),
@@ -356,11 +318,31 @@ impl Cluster {
             if heard {
                 silence = Causes::default();
             }
-            upload::Port::check_refusals(self, &silence)?;
-            if Instant::now() + ROUND_PAUSE >= deadline {
-                return Err(self.unreachable(&said.unwrap_or_else(|| silence.to_string())));
-            }
-            tokio::time::sleep(ROUND_PAUSE).await;
+            self.end_round(deadline, &silence, said.as_deref()).await?;
+        }
+    }
+
+    /// Pauses after a round in which no node has served, or gives up. What a node has `said` is a better reason than
+    /// the causes of silence.
+    async fn end_round(
+        &self,
+        deadline: Instant,
+        causes: &Causes,
+        said: Option<&str>,
+    ) -> Result<(), Error> {
+        upload::Port::check_refusals(self, causes)?;
+        if Instant::now() + ROUND_PAUSE >= deadline {
+            return Err(self.unreachable(said.unwrap_or(&causes.to_string())));
+        }
+        tokio::time::sleep(ROUND_PAUSE).await;
+        Ok(())
+    }
+
+    /// Sends a request whose only answer is that it is accepted.
+    pub(crate) async fn demand(&self, request: ClientRequest) -> Result<(), Error> {
+        match self.ask(request).await?.0 {
+            ClientResponse::Accepted => Ok(()),
+            _ => Err(Error::unexpected()),
         }
     }
 
@@ -368,7 +350,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If it does not answer within `timeout`.
-    pub(crate) async fn ask(
+    pub(crate) async fn ask_node(
         &self,
         addr: SocketAddr,
         request: &ClientRequest,
@@ -421,7 +403,7 @@ impl Cluster {
 
     /// Checks that a node answers in time, and does not say that it is ill.
     async fn check(&self, addr: SocketAddr, timeout: Duration) -> Result<(), NoAnswer> {
-        let (response, _) = self.ask(addr, &ClientRequest::Cluster, timeout).await?;
+        let (response, _) = self.ask_node(addr, &ClientRequest::Cluster, timeout).await?;
         let ClientResponse::Cluster(view) = response else { return Ok(()) };
         let is_ill =
             |member: &MemberView| member.id == view.answered_by && member.state == MemberState::Ill;
@@ -461,8 +443,9 @@ impl Cluster {
             });
             candidates.extend(members.into_iter().map(|member| member.client_addr));
         }
+        // Names are resolved each time, so that a client finds a node at its new address.
         for seed in &self.seeds {
-            match address::resolve(seed).await {
+            match lookup_host(seed.as_str()).await {
                 Ok(found) => candidates.extend(found),
                 Err(error) => causes.add(seed, &NoAnswer::new(error)),
             }
@@ -568,14 +551,5 @@ fn answer_timeout(request: &ClientRequest) -> Duration {
             ANSWER_TIMEOUT + Duration::from_millis(u64::from(*wait_ms))
         }
         _ => ANSWER_TIMEOUT,
-    }
-}
-
-/// The error for an answer that does not fit the request: the node has another version, or is
-/// broken.
-pub(crate) fn unexpected(response: &ClientResponse) -> Error {
-    match response {
-        ClientResponse::Error(error) => error.clone().into(),
-        _ => Error::unexpected(),
     }
 }

@@ -1,14 +1,13 @@
 //! The events of all nodes that answer; each node reports what it saw. `cortado log` uses it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_protocol::NodeId;
 use cortado_protocol::client::{ClientRequest, ClientResponse, MemberState};
 use cortado_protocol::event::Event;
 use cortado_protocol::limits::EVENTS_PER_ANSWER;
-use tokio::task::JoinSet;
+use futures_util::future::join_all;
 
 use crate::{Cluster, Error};
 
@@ -26,40 +25,34 @@ pub(crate) struct Seen {
     pub(crate) event: Event,
 }
 
-/// Collects events, each once.
+/// Collects events, each once. It starts with the oldest events that nodes keep.
+#[derive(Default)]
 pub(crate) struct Events {
-    cluster: Arc<Cluster>,
     /// For each node, boot and number of its last event.
     seen: BTreeMap<NodeId, (u64, u64)>,
 }
 
 impl Events {
-    /// Starts with the oldest events that nodes keep.
-    #[must_use]
-    pub(crate) fn new(cluster: Arc<Cluster>) -> Self {
-        Self { cluster, seen: BTreeMap::new() }
-    }
-
     /// The events since the last call, in the order of the nodes' clocks. Waits up to `wait` for
     /// them; without a wait, returns all there are. Nodes that do not answer are skipped.
     ///
     /// # Errors
     /// [`Error::Unreachable`] if no node answers with the members.
-    pub(crate) async fn next(&mut self, wait: Duration) -> Result<Vec<Seen>, Error> {
-        self.cluster.view().await?;
-        let mut asking = JoinSet::new();
-        for state in [MemberState::Alive, MemberState::Draining] {
-            for (node, addr) in self.cluster.members(state) {
-                let cluster = Arc::clone(&self.cluster);
-                let last = self.seen.get(&node).copied().unwrap_or_default();
-                asking.spawn(async move { (node, ask(&cluster, addr, last, wait).await) });
-            }
-        }
+    pub(crate) async fn next(
+        &mut self,
+        cluster: &Cluster,
+        wait: Duration,
+    ) -> Result<Vec<Seen>, Error> {
+        let mut members = cluster.view().await?.members;
+        members.retain(|member| matches!(member.state, MemberState::Alive | MemberState::Draining));
+        let answers = join_all(members.iter().map(|member| {
+            let last = self.seen.get(&member.id).copied().unwrap_or_default();
+            ask(cluster, member.client_addr, last, wait)
+        }));
         let mut gathered = Vec::new();
-        while let Some(answered) = asking.join_next().await {
-            let Ok((node, (last, events))) = answered else { continue };
-            self.seen.insert(node, last);
-            gathered.extend(events.into_iter().map(|event| Seen { by: node, boot: last.0, event }));
+        for (by, (last, events)) in members.iter().map(|member| member.id).zip(answers.await) {
+            self.seen.insert(by, last);
+            gathered.extend(events.into_iter().map(|event| Seen { by, boot: last.0, event }));
         }
         gathered.sort_by_key(|seen| (seen.event.unix_ms, seen.by, seen.event.number));
         Ok(gathered)
@@ -78,7 +71,7 @@ async fn ask(
         let (boot, after) = last;
         let wait_ms = u32::try_from(wait.as_millis()).unwrap_or(u32::MAX);
         let request = ClientRequest::Log { boot, after, wait_ms };
-        let answer = cluster.ask(addr, &request, wait + ANSWER_TIMEOUT).await;
+        let answer = cluster.ask_node(addr, &request, wait + ANSWER_TIMEOUT).await;
         let Ok((ClientResponse::Log { boot, events }, _)) = answer else { break };
         let more = events.len() == EVENTS_PER_ANSWER;
         last = (boot, events.last().map_or(after, |event| event.number));

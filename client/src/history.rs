@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use cortado_protocol::stream::{Cursor, Publisher, Row, StoredEvent, StreamStatus};
 use cortado_protocol::{Edge, JobId};
+use cortado_report::{object_of, rank_of, strip_lists};
 use cortado_sdk::{Requests, requests};
 use cortado_stream::{Cut, Recount, Recounted, RowAt, StreamPlan};
 use futures_util::{StreamExt, TryStreamExt};
@@ -16,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::parts::Parts;
-use crate::stream::{self, AT_ONCE, Events, POLL_EVERY};
+use crate::stream::{self, AT_ONCE, Events, POLL_EVERY, Rows};
 use crate::{Cluster, Error};
 
 /// Number of batches in the first request.
@@ -30,6 +31,9 @@ const AHEAD: usize = 2;
 /// Number of attempts if windows are retired during a second count.
 pub(crate) const TRIES: usize = 5;
 
+/// Receives a publisher, events of it, and the number of the batch after them.
+type Visit<'v> = &'v mut dyn FnMut(&Publisher, Vec<StoredEvent>, u64) -> Result<(), Error>;
+
 /// The plan of a stream, as it was submitted.
 ///
 /// # Errors
@@ -41,8 +45,8 @@ pub(crate) async fn plan(cluster: &Cluster, job: JobId) -> Result<StreamPlan, Er
 }
 
 /// Visits the valid events of a publisher in batch order, from the first of `batches` until they or the
-/// gap-free durable prefix end. `visit` receives events, and the number of the batch after them. Returns that number at
-/// the end, the number of events that are on no disk any more, and the number of retired batches.
+/// gap-free durable prefix end. Returns the number of the batch after them,
+/// the number of events that are on no disk any more, and the number of retired batches.
 ///
 /// # Errors
 /// Errors of `visit`; otherwise like [`Cluster::request`].
@@ -50,7 +54,7 @@ pub(crate) async fn each_event(
     cluster: &Arc<Cluster>,
     job: JobId,
     (publisher, batches): (&Publisher, Range<u64>),
-    mut visit: impl FnMut(Vec<StoredEvent>, u64) -> Result<(), Error>,
+    visit: Visit<'_>,
 ) -> Result<(u64, u64, u64), Error> {
     let from = batches.start;
     let (sender, mut pages) = mpsc::channel(AHEAD);
@@ -60,7 +64,7 @@ pub(crate) async fn each_event(
     let (mut end, mut all_lost, mut all_gone) = (from, 0, 0);
     while let Some(page) = pages.recv().await {
         let Events { events, next, lost, gone, .. } = page?;
-        tokio::task::block_in_place(|| visit(events, next))?;
+        tokio::task::block_in_place(|| visit(publisher, events, next))?;
         // The next page may always be ready, and the caller may have more to do.
         tokio::task::yield_now().await;
         end = next;
@@ -146,28 +150,20 @@ async fn published_now(
     let mut moment = None;
     let compared = |output: &&str| plan.is_window(output) || plan.is_rollup(output);
     for output in plan.outputs().filter(compared) {
-        let mut cursor = Cursor::default();
-        loop {
-            let answer = stream::rows(cluster, job, output, cursor.clone()).await?;
-            for row in answer.rows.into_iter().filter(|row| is_before(row, moment.as_ref())) {
-                let Some(mut json) = cortado_report::object_of(&row) else { continue };
+        let mut add = |page: &Rows| {
+            for row in page.rows.iter().filter(|row| is_before(row, moment.as_ref())) {
+                let Some(mut json) = object_of(row) else { continue };
                 // The lists may be long.
-                cortado_report::strip_lists(&mut json);
+                strip_lists(&mut json);
                 let text = |field: &str| json.get(field).and_then(Value::as_str);
                 let Some(key) = text("metric_id").or(text("window_start")) else { continue };
                 let key = (output.to_owned(), key.to_owned());
-                let is_newer = |known: &Last| {
-                    cortado_report::rank_of(&known.json) < cortado_report::rank_of(&json)
-                };
-                if last.get(&key).is_none_or(is_newer) {
+                if last.get(&key).is_none_or(|known| rank_of(&known.json) < rank_of(&json)) {
                     last.insert(key, Last { batch: (row.edge, row.batch), json });
                 }
             }
-            if answer.cursor == cursor {
-                break;
-            }
-            cursor = answer.cursor;
-        }
+        };
+        let cursor = stream::each_page(cluster, job, output, Cursor::default(), &mut add).await?;
         moment.get_or_insert(cursor);
     }
     let batches: BTreeSet<_> = last.values().map(|last| last.batch).collect();
@@ -204,29 +200,19 @@ pub(crate) struct Stood {
     pub(crate) gone: u64,
 }
 
-/// Visits the valid events of a stream after those that were read before, for each publisher at least
-/// those in a cut. `visit` receives a publisher, events, and the number of the batch after them.
+/// Visits the valid events of the publishers whose names are wanted: those after the ones that were `read` before, and
+/// at least those in a `cut`. The events of parts come in any order, with the number that `read` has; a last visit
+/// without events has the number behind them.
 ///
 /// # Errors
 /// Errors of `visit`; [`Error::Unreachable`] if batches of the cut can't be read in time; otherwise
 /// like [`Cluster::request`].
-pub(crate) async fn all_events(
-    cluster: &Arc<Cluster>,
-    job: JobId,
-    cuts: (Cut, &Cut),
-    visit: impl FnMut(&Publisher, Vec<StoredEvent>, u64) -> Result<(), Error>,
-) -> Result<Stood, Error> {
-    events_of(cluster, job, cuts, |_| true, visit).await
-}
-
-/// The same for the publishers whose names are wanted. The events of parts come in any order, with the number that the
-/// first cut has; a last visit without events has the number behind them.
-pub(crate) async fn events_of(
+pub(crate) async fn events(
     cluster: &Arc<Cluster>,
     job: JobId,
     (mut read, cut): (Cut, &Cut),
-    is_wanted: impl Fn(&str) -> bool,
-    mut visit: impl FnMut(&Publisher, Vec<StoredEvent>, u64) -> Result<(), Error>,
+    is_wanted: &dyn Fn(&str) -> bool,
+    visit: Visit<'_>,
 ) -> Result<Stood, Error> {
     let deadline = Instant::now() + cluster.patience();
     let (mut lost, mut gone) = (0, 0);
@@ -238,7 +224,7 @@ pub(crate) async fn events_of(
         let add = |publisher: &Publisher, events| {
             tokio::task::block_in_place(|| visit(publisher, events, read.of(publisher.edge())))
         };
-        parts.visit_after(&read, &is_wanted, add).await?;
+        parts.visit_after(&read, is_wanted, add).await?;
         let (kept, floors) = (parts.publishers(), parts.floors());
         if status.has_retired_events() {
             let first_kept =
@@ -264,10 +250,8 @@ pub(crate) async fn events_of(
             } else {
                 listed.prefix.max(from + 1)
             };
-            let reading = each_event(cluster, job, (publisher, from..end), |events, next| {
-                visit(publisher, events, next)
-            });
-            let (next, now_lost, now_gone) = reading.await?;
+            let (next, now_lost, now_gone) =
+                each_event(cluster, job, (publisher, from..end), visit).await?;
             read.include(publisher.edge(), next);
             lost += now_lost;
             gone += now_gone;
@@ -324,7 +308,7 @@ pub(crate) async fn between_retirements<T>(
 /// Counts all events of a stream a second time, at least those that a cut includes.
 ///
 /// # Errors
-/// [`Error::Incomplete`] if a stored event is not valid; otherwise like [`all_events`].
+/// [`Error::Incomplete`] if a stored event is not valid; otherwise like [`events`].
 pub(crate) async fn recount<'p>(
     cluster: &Arc<Cluster>,
     job: JobId,
@@ -332,12 +316,11 @@ pub(crate) async fn recount<'p>(
     mut count: Recount<'p>,
 ) -> Result<(Recounted<'p>, Stood), Error> {
     let date = crate::views::epochs(cluster, job, count.plan()).await?;
-    let stood = all_events(cluster, job, (Cut::default(), cut), |publisher, mut events, _| {
+    let mut add = |publisher: &Publisher, mut events: Vec<StoredEvent>, _| {
         date(publisher.edge(), &mut events);
-        let add = |event: &StoredEvent| count.add(publisher.edge(), event);
-        let added = events.iter().try_for_each(add);
+        let added = events.iter().try_for_each(|event| count.add(publisher.edge(), event));
         added.map_err(|error| Error::incomplete(error.to_string()))
-    });
-    let stood = stood.await?;
+    };
+    let stood = events(cluster, job, (Cut::default(), cut), &|_| true, &mut add).await?;
     Ok((count.finish(), stood))
 }

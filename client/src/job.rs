@@ -24,7 +24,7 @@ use crate::upload::LocalFiles;
 use crate::{Cluster, Error, Observer, dataset};
 
 /// How a client asks for the state of a job whose end it awaits.
-pub(crate) const POLLING: Polling =
+const POLLING: Polling =
     Polling { wait: Duration::from_secs(5), every: Duration::from_millis(200) };
 
 /// A plan and its text.

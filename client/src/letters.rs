@@ -6,8 +6,7 @@ use cortado_protocol::stream::Place;
 use cortado_report::text_of;
 use cortado_sdk::letters::{event_of, rows, tag_of, whole};
 use cortado_sdk::publisher::now_ms;
-use cortado_sdk::requests;
-use cortado_stream::{LetterCause, SchemaSet, parse_time, valid_event};
+use cortado_stream::{LetterCause, parse_time, valid_event};
 use serde_json::{Map, Value};
 
 use crate::{Cluster, Error, history, stream};
@@ -18,9 +17,7 @@ pub(crate) async fn late_rows(
     job: JobId,
 ) -> Result<Vec<(Map<String, Value>, i64)>, Error> {
     let plan = history::plan(cluster, job).await?;
-    let (_, files) = stream::schemas(cluster, job).await?;
-    let schemas = SchemaSet::compile(&plan, &files, requests::rules_to_follow(cluster, job).await?);
-    let schemas = schemas.map_err(|error| Error::bad_input(error.to_string()))?;
+    let schemas = stream::schema_set(cluster, job, &plan).await?;
     // A row of release 0.2.0 has the time only in its event.
     let time_in_event = |row: &Map<String, Value>| {
         let line =

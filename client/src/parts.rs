@@ -5,17 +5,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{
     Floors, Publisher, StoredEvent, StreamRequest, StreamResponse, StreamStatus,
 };
 use cortado_protocol::{Edge, JobId, META_SLOT, PartOf, Slot};
+use cortado_sdk::requests::ask_stream;
 use cortado_stream::compaction::Contents;
 use cortado_stream::{Cut, events_of_part};
 use futures_util::future::try_join_all;
 
-use crate::Error;
-use crate::cluster::{Cluster, unexpected};
+use crate::{Cluster, Error};
 
 /// The parts of a stream at one moment.
 pub(crate) struct Parts<'c> {
@@ -52,11 +51,10 @@ impl<'c> Parts<'c> {
         if status.retired.is_none() {
             return Ok(parts);
         }
-        let (floors, slots) =
-            match cluster.request(&ClientRequest::Stream(job, StreamRequest::Parts)).await?.0 {
-                ClientResponse::Stream(StreamResponse::Parts { floors, slots }) => (floors, slots),
-                other => return Err(unexpected(&other)),
-            };
+        let (answer, _) = ask_stream(cluster, job, StreamRequest::Parts).await?;
+        let StreamResponse::Parts { floors, slots } = answer else {
+            return Err(Error::unexpected());
+        };
         let edges = Vec::from_iter(floors.iter().flat_map(|floors| floors.parts(PartOf::Events)));
         let mut known = cluster.parts.lock().await;
         for part in edges.into_iter().rev() {
@@ -151,13 +149,9 @@ impl<'c> Parts<'c> {
     }
 
     async fn slot(&self, part: Edge, slot: Slot) -> Result<Bytes, Error> {
-        match self
-            .cluster
-            .request(&ClientRequest::Stream(self.job, StreamRequest::Part(part, slot)))
-            .await?
-        {
-            (ClientResponse::Stream(StreamResponse::Part), delta) => Ok(delta),
-            (other, _) => Err(unexpected(&other)),
+        match ask_stream(self.cluster, self.job, StreamRequest::Part(part, slot)).await? {
+            (StreamResponse::Part, delta) => Ok(delta),
+            _ => Err(Error::unexpected()),
         }
     }
 }

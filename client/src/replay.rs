@@ -15,9 +15,8 @@ use cortado_protocol::stream::Place;
 use cortado_report::text_of;
 use cortado_sdk::letters::is_of_invalid;
 use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
-use cortado_sdk::requests;
 use cortado_sdk::upload::PublisherPort;
-use cortado_stream::{Claimed, SchemaSet, StreamPlan, is_timed_by_arrival, tag, valid_event};
+use cortado_stream::{Claimed, StreamPlan, is_timed_by_arrival, tag, valid_event};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -99,10 +98,7 @@ impl Replay<'_> {
         counts: &mut Replayed,
     ) -> Result<Candidates<'p>, Error> {
         let Self { cluster, job, .. } = *self;
-        let (_, files) = stream::schemas(cluster.as_ref(), job).await?;
-        let schemas =
-            SchemaSet::compile(plan, &files, requests::rules_to_follow(&**cluster, job).await?);
-        let schemas = schemas.map_err(|error| Error::bad_input(error.to_string()))?;
+        let schemas = stream::schema_set(cluster, job, plan).await?;
         let marks = Marks::read(cluster, job, plan).await?;
         let retired_ms = stream::status(cluster.as_ref(), job).await?.retired_ms();
         let mut candidates = Candidates::new(plan);

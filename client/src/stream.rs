@@ -14,14 +14,15 @@ use cortado_protocol::stream::{
     Cursor, Place, SchemaFile, StoredEvent, StreamRequest, StreamResponse,
 };
 use cortado_protocol::{Edge, JobId, Rules, frame};
-pub(crate) use cortado_sdk::outputs::all_rows;
+pub use cortado_sdk::outputs::Rows;
+pub(crate) use cortado_sdk::outputs::{all_rows, each_page};
+use cortado_sdk::requests::{ask_stream, change_stream};
 use cortado_sdk::streams::{self, NewStream, Started};
 pub(crate) use cortado_sdk::streams::{put_schemas, schemas, status};
 use cortado_sdk::{Requests, outputs, requests};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
-use crate::cluster::unexpected;
 use crate::parts::Parts;
 use crate::{Cluster, Error, job};
 
@@ -184,7 +185,7 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     // A client lists another's stream only if it was given or granted to it.
     let granted = Vec::from_iter(all.iter().filter(of_other).map(|job| &job.plan));
     if let Some(full) = granted.first().filter(|full| granted.iter().all(|other| other == *full))
-        && cluster.caller().role == Role::Client
+        && cluster.caller.role == Role::Client
         && let Some(found) = streams::find(cluster, full).await?
     {
         return Ok(found.job);
@@ -212,9 +213,9 @@ pub(crate) async fn webhook_secret(
     output: &str,
 ) -> Result<String, Error> {
     let request = ClientRequest::Stream(job, StreamRequest::WebhookSecret(output.to_owned()));
-    match cluster.request(&request).await? {
+    match cluster.ask(request).await? {
         (ClientResponse::Chunk, secret) => Ok(String::from_utf8_lossy(&secret).into_owned()),
-        (other, _) => Err(unexpected(&other)),
+        _ => Err(Error::unexpected()),
     }
 }
 
@@ -261,32 +262,20 @@ pub(crate) async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Opt
     if present >= newest {
         return Ok((present, None));
     }
-    record(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
+    change_stream(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
     Ok((newest, Some(set + 1)))
 }
 
-/// Ends the stream once all publishers have ended.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub(crate) async fn stop(cluster: &Cluster, job: JobId) -> Result<(), Error> {
-    record(cluster, job, StreamRequest::Stop).await
+/// The newest schema set of a stream, compiled.
+pub(crate) async fn schema_set(
+    cluster: &Cluster,
+    job: JobId,
+    plan: &StreamPlan,
+) -> Result<SchemaSet, Error> {
+    let (_, files) = schemas(cluster, job).await?;
+    let rules = requests::rules_to_follow(cluster, job).await?;
+    SchemaSet::compile(plan, &files, rules).map_err(|error| Error::bad_input(error.to_string()))
 }
-
-/// Lets a stream work again that was suspended because its work has crashed nodes.
-///
-/// # Errors
-/// Like [`Cluster::request`].
-pub(crate) async fn resume(cluster: &Cluster, job: JobId) -> Result<(), Error> {
-    record(cluster, job, StreamRequest::Resume).await
-}
-
-async fn record(cluster: &Cluster, job: JobId, request: StreamRequest) -> Result<(), Error> {
-    requests::status_after(cluster, ClientRequest::Stream(job, request)).await?;
-    Ok(())
-}
-
-pub use cortado_sdk::outputs::Rows;
 
 /// The rows of an output after a cursor; there may be more than are returned.
 ///
@@ -303,13 +292,9 @@ pub async fn rows(
 
 /// The position behind all present rows.
 pub(crate) async fn end_of_rows(cluster: &Cluster, job: JobId) -> Result<Cursor, Error> {
-    match cluster
-        .request(&ClientRequest::Stream(job, StreamRequest::Latest { windows: 0 }))
-        .await?
-        .0
-    {
-        ClientResponse::Stream(StreamResponse::Rows { cursor, .. }) => Ok(cursor),
-        other => Err(unexpected(&other)),
+    match ask_stream(cluster, job, StreamRequest::Latest { windows: 0 }).await?.0 {
+        StreamResponse::Rows { cursor, .. } => Ok(cursor),
+        _ => Err(Error::unexpected()),
     }
 }
 
@@ -323,11 +308,9 @@ pub(crate) async fn dead(
     job: JobId,
     place: Place,
 ) -> Result<(String, String, Bytes), Error> {
-    match cluster.request(&ClientRequest::Stream(job, StreamRequest::Dead(place))).await {
-        Ok((ClientResponse::Stream(StreamResponse::Dead { reason, path }), raw)) => {
-            Ok((reason, path, raw))
-        }
-        Ok((other, _)) => Err(unexpected(&other)),
+    match ask_stream(cluster, job, StreamRequest::Dead(place)).await {
+        Ok((StreamResponse::Dead { reason, path }, raw)) => Ok((reason, path, raw)),
+        Ok(_) => Err(Error::unexpected()),
         Err(Error::NotFound(message)) if place.edge.is_publisher() => {
             let events = events(cluster, job, (place.edge, place.batch, 1)).await?.events;
             let is_wanted = |event: &StoredEvent| {
@@ -349,9 +332,9 @@ pub(crate) async fn dead(
 /// [`Error::NotFound`] if there is no such row, or its output has no webhook; otherwise like
 /// [`Cluster::request`].
 pub(crate) async fn deliver(cluster: &Cluster, job: JobId, place: Place) -> Result<(), Error> {
-    match cluster.request(&ClientRequest::Stream(job, StreamRequest::Deliver(place))).await? {
-        (ClientResponse::Stream(StreamResponse::Sending), _) => Ok(()),
-        (other, _) => Err(unexpected(&other)),
+    match ask_stream(cluster, job, StreamRequest::Deliver(place)).await? {
+        (StreamResponse::Sending, _) => Ok(()),
+        _ => Err(Error::unexpected()),
     }
 }
 
@@ -382,29 +365,23 @@ pub(crate) async fn events(
     (edge, from, batches): (Edge, u64, u16),
 ) -> Result<Events, Error> {
     let request = StreamRequest::Events { edge, from, batches };
-    let answer = cluster.request(&ClientRequest::Stream(job, request)).await;
+    let answer = ask_stream(cluster, job, request).await;
     if let Err(Error::Conflict(_)) = answer
         && let Some(events) = compacted_events(cluster, job, edge, from, batches).await?
     {
         return Ok(events);
     }
-    match answer? {
-        (ClientResponse::Stream(StreamResponse::Events { next, prefix, lost, gone }), tail) => {
-            let unreadable =
-                |error| Error::unreachable(format!("a node's events can't be read: {error}"));
-            let parts: Vec<Bytes> = if next > from + gone {
-                frame::from_postcard(&tail).map_err(unreadable)?
-            } else {
-                Vec::new()
-            };
-            let mut events: Vec<StoredEvent> = Vec::new();
-            for part in parts {
-                events.append(&mut StoredEvent::decode_all(&part).map_err(unreadable)?);
-            }
-            Ok(Events { events, next, prefix, lost, gone, bytes: tail.len() })
+    let (StreamResponse::Events { next, prefix, lost, gone }, tail) = answer? else {
+        return Err(Error::unexpected());
+    };
+    let unreadable = |error| Error::unreachable(format!("a node's events can't be read: {error}"));
+    let mut events = Vec::new();
+    if next > from + gone {
+        for part in frame::from_postcard::<Vec<Bytes>>(&tail).map_err(unreadable)? {
+            events.append(&mut StoredEvent::decode_all(&part).map_err(unreadable)?);
         }
-        (other, _) => Err(unexpected(&other)),
     }
+    Ok(Events { events, next, prefix, lost, gone, bytes: tail.len() })
 }
 
 /// The same from parts; `None` unless the first batch has left the log.
@@ -443,11 +420,11 @@ pub(crate) async fn cut(
     (edge, batch): (Edge, u64),
 ) -> Result<Cut, Error> {
     let request = StreamRequest::Cut { edge, batch };
-    match cluster.request(&ClientRequest::Stream(job, request)).await? {
-        (ClientResponse::Stream(StreamResponse::Cut { generation, over, edges }), _) => {
+    match ask_stream(cluster, job, request).await? {
+        (StreamResponse::Cut { generation, over, edges }, _) => {
             Ok(Cut::new(generation, over, edges))
         }
-        (other, _) => Err(unexpected(&other)),
+        _ => Err(Error::unexpected()),
     }
 }
 

@@ -77,7 +77,7 @@ impl Source for LocalFiles {
 
 impl LocalFiles {
     pub(crate) fn new(cluster: &Cluster, root: &Path) -> Self {
-        Self { root: root.to_owned(), batch_bytes: cluster.batch_bytes() }
+        Self { root: root.to_owned(), batch_bytes: cluster.batch_bytes }
     }
 
     /// Reads tables one after the other, unless the upload ends before.

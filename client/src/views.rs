@@ -5,18 +5,15 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::view::View;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::epochs::Epochs;
 use cortado_protocol::stream::{Cursor, StoredEvent, StreamRequest, StreamResponse};
 use cortado_protocol::view::{BatchSet, Snapshot, ViewId, ViewRequest, ViewResponse, ViewStatus};
 use cortado_protocol::{Edge, JobId};
-use cortado_sdk::terms;
+use cortado_sdk::{requests, terms};
 use cortado_stream::{Cut, StreamPlan};
 use cortado_views::recount::LastRows;
-
 use futures_util::{StreamExt, TryStreamExt};
 
-use crate::cluster::unexpected;
 use crate::stream::AT_ONCE;
 use crate::{Cluster, Error, stream};
 
@@ -24,27 +21,30 @@ async fn ask(
     cluster: &Cluster,
     job: JobId,
     request: ViewRequest,
-) -> Result<(ClientResponse, Bytes), Error> {
-    cluster.request(&ClientRequest::Stream(job, StreamRequest::View(request))).await
+) -> Result<(ViewResponse, Bytes), Error> {
+    match requests::ask_stream(cluster, job, StreamRequest::View(request)).await? {
+        (StreamResponse::View(answer), tail) => Ok((answer, tail)),
+        _ => Err(Error::unexpected()),
+    }
 }
 
 /// The views of a stream.
 pub(crate) async fn list(cluster: &Cluster, job: JobId) -> Result<Vec<ViewStatus>, Error> {
     match ask(cluster, job, ViewRequest::List).await?.0 {
-        ClientResponse::Stream(StreamResponse::View(ViewResponse::Views(views))) => Ok(views),
-        other => Err(unexpected(&other)),
+        ViewResponse::Views(views) => Ok(views),
+        _ => Err(Error::unexpected()),
     }
 }
 
-/// The present name of a view, unless it was dropped .
+/// The present name of a view, unless it was dropped.
 pub(crate) async fn name_now(
     cluster: &Cluster,
     job: JobId,
     view: ViewId,
 ) -> Result<Option<String>, Error> {
     let current = match ask(cluster, job, ViewRequest::Current(view)).await?.0 {
-        ClientResponse::Stream(StreamResponse::View(ViewResponse::Current(current))) => current,
-        other => return Err(unexpected(&other)),
+        ViewResponse::Current(current) => current,
+        _ => return Err(Error::unexpected()),
     };
     let mut views = list(cluster, job).await?.into_iter();
     Ok(views.find(|view| Some(view.id) == current).map(|view| view.name))
@@ -58,10 +58,8 @@ pub(crate) async fn batches_in(
 ) -> Result<BatchSet, Error> {
     let request = ViewRequest::Snapshot { query: terms::random(), views: Vec::new(), times };
     match ask(cluster, job, request).await?.0 {
-        ClientResponse::Stream(StreamResponse::View(ViewResponse::Snapshot(snapshot))) => {
-            Ok(snapshot.kept)
-        }
-        other => Err(unexpected(&other)),
+        ViewResponse::Snapshot(snapshot) => Ok(snapshot.kept),
+        _ => Err(Error::unexpected()),
     }
 }
 
@@ -90,10 +88,8 @@ pub(crate) async fn epochs(
 /// A view as the engine computes it.
 pub(crate) async fn open(cluster: &Cluster, job: JobId, view: ViewId) -> Result<View, Error> {
     match ask(cluster, job, ViewRequest::Definition(view)).await? {
-        (ClientResponse::Stream(StreamResponse::View(ViewResponse::Definition)), tail) => {
-            Ok(View::open(&tail)?)
-        }
-        (other, _) => Err(unexpected(&other)),
+        (ViewResponse::Definition, tail) => Ok(View::open(&tail)?),
+        _ => Err(Error::unexpected()),
     }
 }
 

@@ -14,7 +14,6 @@ use tokio::time::Instant;
 
 use super::fault::Fault;
 use super::machines::Machines;
-use crate::cluster::unexpected;
 use crate::{Cluster, Error};
 
 /// How long a node has to answer.
@@ -41,7 +40,7 @@ impl Chaos {
     pub(crate) async fn new(cluster: Arc<Cluster>, profile: &Path) -> Result<Self, Error> {
         let view = cluster.view().await?;
         let nodes = view.members.iter().map(|member| (member.id, member.client_addr)).collect();
-        let machines = Machines::of(profile, cluster.name())?;
+        let machines = Machines::of(profile, &cluster.name)?;
         Ok(Self { cluster, machines, nodes })
     }
 
@@ -135,13 +134,16 @@ impl Chaos {
         for (node, order) in orders {
             let (cluster, addr) = (Arc::clone(&self.cluster), self.address(node)?);
             let request = ClientRequest::Chaos(order);
-            asking.spawn(async move { (node, cluster.ask(addr, &request, ANSWER_TIMEOUT).await) });
+            asking.spawn(
+                async move { (node, cluster.ask_node(addr, &request, ANSWER_TIMEOUT).await) },
+            );
         }
         let mut silent = Vec::new();
         while let Some(asked) = asking.join_next().await {
             match asked {
                 Ok((_, Ok((ClientResponse::Accepted, _)))) | Err(_) => {}
-                Ok((_, Ok((refused, _)))) => return Err(unexpected(&refused)),
+                Ok((_, Ok((ClientResponse::Error(refusal), _)))) => return Err(refusal.into()),
+                Ok((_, Ok(_))) => return Err(Error::unexpected()),
                 Ok((node, Err(_))) => silent.push(node),
             }
         }

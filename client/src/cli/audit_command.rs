@@ -20,7 +20,7 @@ use super::output::{self, Output, grouped, table};
 use super::publish_command::new_name;
 use super::signals::{handler, interrupted};
 use crate::history::Stood;
-use crate::stream::{self, POLL_EVERY};
+use crate::stream::{self, POLL_EVERY, Rows};
 use crate::{Cluster, Error, history};
 
 /// Pause between two lines about the file's lag.
@@ -179,14 +179,7 @@ async fn now(
     // The cursors of all outputs advance together; this output has the fewest rows.
     let fewest = "deadletter.processing";
     let first = plan.outputs().find(|output| plan.is_rollup(output)).unwrap_or(fewest);
-    let mut cursor = file.cursor(first).map_err(wrong)?;
-    loop {
-        let answer = stream::rows(cluster, job, fewest, cursor.clone()).await?;
-        if answer.cursor == cursor {
-            return Ok(cursor);
-        }
-        cursor = answer.cursor;
-    }
+    stream::each_page(cluster, job, fewest, file.cursor(first).map_err(wrong)?, &mut |_| {}).await
 }
 
 struct Step {
@@ -250,19 +243,21 @@ pub(super) async fn add_events(
     mut cut: Cut,
 ) -> Result<(Stood, bool), Error> {
     let known = file.cursor(LateLetters::OUTPUT).map_err(wrong)?;
-    let late = late_letters(cluster, job, known.clone()).await?;
+    let mut late = LateLetters::default();
+    let mut take = |page: &Rows| late.take(&page.rows, page.cursor.clone());
+    stream::each_page(&**cluster, job, LateLetters::OUTPUT, known.clone(), &mut take).await?;
     late.places.iter().for_each(|place| cut.include(place.edge, place.batch.saturating_add(1)));
     let before = file.read_so_far().map_err(wrong)?;
     let mut added = !late.places.is_empty();
     let date = crate::views::epochs(cluster, job, file.plan()).await?;
-    let add = |publisher: &Publisher, mut events: Vec<StoredEvent>, next| {
+    let mut add = |publisher: &Publisher, mut events: Vec<StoredEvent>, next| {
         events.sort_by_key(|event| (event.batch, event.position));
         date(publisher.edge(), &mut events);
         written.fetch_add(events.len() as u64, Relaxed);
         added = true;
         file.add_events(publisher, &events, next).map_err(wrong)
     };
-    let stood = history::all_events(cluster, job, (before, &cut), add).await?;
+    let stood = history::events(cluster, job, (before, &cut), &|_| true, &mut add).await?;
     // The file has all of that status that can be read.
     let had = written.fetch_max(valid_events(&stood.status), Relaxed);
     let missed = stood.status.events.received.saturating_sub(stood.status.events.dead + had);
@@ -288,18 +283,6 @@ pub(super) async fn add_events(
         output::note(&format!("at least {missed} events are missing: they are retired or erased"));
     }
     Ok((stood, added))
-}
-
-/// Reads the present dead letters behind a cursor.
-async fn late_letters(cluster: &Cluster, job: JobId, cursor: Cursor) -> Result<LateLetters, Error> {
-    let mut late = LateLetters { cursor, ..LateLetters::default() };
-    loop {
-        let answer = stream::rows(cluster, job, LateLetters::OUTPUT, late.cursor.clone()).await?;
-        if answer.cursor == late.cursor {
-            return Ok(late);
-        }
-        late.take(&answer.rows, answer.cursor);
-    }
 }
 
 /// Prints the result of a query.

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::catalog::{CatalogRequest, CatalogStatus};
-use cortado_protocol::client::{ClientRequest, ClientResponse, MemberState};
+use cortado_protocol::client::{ClientRequest, MemberState};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::{JobId, NodeId};
+use cortado_sdk::Requests;
 use serde_json::json;
 
-use super::lost_commits::{self, LostCommit};
+use super::lost_commits::{self, LostCommit, read_catalog};
 use super::output::{Output, table, warn};
-use crate::cluster::unexpected;
 use crate::{Cluster, Error, job};
 
 pub(super) const RISK: &str = "The catalog goes on from the nodes that answer. Changes of tables that only the other \
@@ -52,7 +52,7 @@ pub(super) async fn recover(
              folders if their disks are lost, or add --yes"
         )));
     }
-    cluster.request(&ClientRequest::Catalog(CatalogRequest::Recover)).await?;
+    cluster.ask(ClientRequest::Catalog(CatalogRequest::Recover)).await?;
     // A load is in the catalog before it is a job. In this order, a new one is never taken for unlisted.
     let mut unlisted = job::list::<ListedJob>(cluster).await?;
     let listed = listed_loads(cluster).await?;
@@ -102,12 +102,7 @@ pub(super) async fn recover(
 async fn listed_loads(cluster: &Cluster) -> Result<BTreeSet<JobId>, Error> {
     let (mut listed, mut wanted) = (BTreeSet::new(), Vec::new());
     loop {
-        let request =
-            ClientRequest::Catalog(CatalogRequest::Read { wanted, known: None, may_lag: false });
-        let objects = match cluster.request(&request).await?.0 {
-            ClientResponse::Listing(all) => all.objects.objects,
-            other => return Err(unexpected(&other)),
-        };
+        let objects = read_catalog(cluster, wanted).await?.objects.objects;
         for (id, content) in
             objects.iter().filter_map(|object| Some((object.id, object.content.as_ref()?)))
         {

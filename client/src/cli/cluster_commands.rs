@@ -9,15 +9,14 @@ use cortado_protocol::client::{
 use cortado_protocol::topology::Zones;
 use cortado_protocol::version::Versions;
 use cortado_report::{Ring, StreamWork};
-use cortado_sdk::requests;
+use cortado_sdk::Requests;
 use cortado_sdk::views::workers;
 use serde_json::json;
 
 use super::args::Port;
 use super::catalog_command;
 use super::output::{Output, grouped, table, warn};
-use crate::cluster::unexpected;
-use crate::{Cluster, Error};
+use crate::{Cluster, Error, job};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
     let (view, versions, status, pg_addrs, tolerance) = cluster.overview().await?;
@@ -84,12 +83,10 @@ pub(super) async fn address(
 }
 
 pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let view = match cluster.request(&ClientRequest::Ring).await? {
-        (ClientResponse::Ring(view), _) => view,
-        (other, _) => return Err(unexpected(&other)),
+    let (ClientResponse::Ring(view), _) = cluster.ask(ClientRequest::Ring).await? else {
+        return Err(Error::unexpected());
     };
-    let listing = async { requests::jobs(cluster).await.map(|listing| listing.jobs) };
-    let ring = Ring::from(&view).with_streams(workers(cluster, listing).await);
+    let ring = Ring::from(&view).with_streams(workers(cluster, job::list(cluster)).await);
     if output.json {
         return output.pretty(&ring);
     }
@@ -97,18 +94,10 @@ pub(super) async fn ring(cluster: &Cluster, output: Output) -> Result<(), Error>
 }
 
 pub(super) async fn drain(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
-    demand(cluster, &ClientRequest::Drain(node)).await?;
+    cluster.demand(ClientRequest::Drain(node)).await?;
     output.show(&json!({ "node": node, "state": "draining" }), |_| {
         format!("{node} drains: it moves its records away and leaves; watch `cortado ring`")
     })
-}
-
-/// Sends a request whose only answer is that it is accepted.
-pub(super) async fn demand(cluster: &Cluster, request: &ClientRequest) -> Result<(), Error> {
-    match cluster.request(request).await?.0 {
-        ClientResponse::Accepted => Ok(()),
-        other => Err(unexpected(&other)),
-    }
 }
 
 /// Why a dead node may have the last copies of acknowledged data, if it may.
@@ -131,7 +120,7 @@ pub(super) async fn risk_of_forgetting(
 
 pub(super) async fn forget(cluster: &Cluster, node: NodeId, output: Output) -> Result<(), Error> {
     let risk = risk_of_forgetting(cluster, node).await?;
-    demand(cluster, &ClientRequest::Forget(node)).await?;
+    cluster.demand(ClientRequest::Forget(node)).await?;
     // A view tells the profile of the barred certificate. Without one, the next command does.
     let _ = cluster.view().await;
     risk.iter().for_each(|risk| warn(risk));

@@ -4,7 +4,6 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::topology::{Copies, CopiesRequest};
 use serde_json::json;
 
-use super::cluster_commands::demand;
 use super::output::Output;
 use crate::{Cluster, Error};
 
@@ -13,7 +12,7 @@ pub(super) const RISK: &str = "Totals may lack acknowledged events from now on, 
     Senders can post these events again under their ids.";
 
 pub(super) async fn raise(cluster: &Cluster, copies: Copies, output: Output) -> Result<(), Error> {
-    demand(cluster, &ClientRequest::Copies(CopiesRequest::Raise(copies))).await?;
+    cluster.demand(ClientRequest::Copies(CopiesRequest::Raise(copies))).await?;
     output.show(&copies, |copies| format!("all data is acknowledged by fsync on {copies}"))
 }
 
@@ -21,7 +20,7 @@ pub(super) async fn accept_loss(cluster: &Cluster, output: Output) -> Result<(),
     let (.., tolerance) = cluster.overview().await?;
     let is_accepted = tolerance.is_some_and(|tolerance| tolerance.may_have_lost);
     if is_accepted {
-        demand(cluster, &ClientRequest::Copies(CopiesRequest::AcceptLoss)).await?;
+        cluster.demand(ClientRequest::Copies(CopiesRequest::AcceptLoss)).await?;
     }
     output.show(&json!({ "accepted": is_accepted }), |_| match is_accepted {
         true => format!("the streams answer again. {RISK}"),

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use cortado_protocol::JobId;
 use cortado_protocol::stream::{LateTimes, LetterFilter, Place};
+use cortado_protocol::view::{Acknowledgement, ViewRequest};
 use cortado_report::text_of;
 use cortado_sdk::letters::{self, Distinct, is_of_invalid, whole};
-use cortado_sdk::streams;
+use cortado_sdk::{streams, views};
 use cortado_stream::compaction::RowFilter;
 use serde_json::{Map, Value, json};
 
@@ -145,7 +146,7 @@ pub(super) async fn delete(
     let acknowledged = late_after_deleting(cluster, job, &letters).await?;
     let outcome = streams::vacuum(cluster, job, letters).await?;
     if let Some(late) = acknowledged {
-        streams::acknowledge_late(cluster, job, late).await?;
+        views::record(cluster, job, ViewRequest::Acknowledge(Acknowledgement::Late(late))).await?;
     }
     let warnings = streams::left_by(&outcome);
     warnings.iter().for_each(|warning| output::warn(warning));
@@ -160,7 +161,7 @@ async fn late_after_deleting(
     LetterFilter { ids, text }: &LetterFilter,
 ) -> Result<Option<LateTimes>, Error> {
     // The gaps come before the letters, so that a letter which two commands delete at once counts once.
-    let gaps = streams::late_gaps(cluster, job).await?;
+    let (gaps, _) = streams::gaps(cluster, job).await?;
     if gaps.open().events() == 0 {
         return Ok(None);
     }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cortado_protocol::JobId;
-use cortado_protocol::stream::Cursor;
-use cortado_protocol::stream::LetterFilter;
+use cortado_protocol::stream::{Cursor, LetterFilter, StreamRequest};
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
+use cortado_sdk::requests::change_stream;
 use cortado_sdk::streams::open_publishers;
 use serde_json::{Value, json};
 
@@ -56,7 +56,7 @@ pub(super) async fn run(
         EventsCommand::Stop { wait } => stop(&cluster, chosen.await?, wait, output).await,
         EventsCommand::Resume => {
             let (stream, job) = chosen.await?;
-            stream::resume(&cluster, job).await?;
+            change_stream(&*cluster, job, StreamRequest::Resume).await?;
             output.show(&json!({ "stream": stream, "job": job }), |_| {
                 format!("stream {stream} works again")
             })
@@ -164,7 +164,7 @@ async fn stop(
     wait: bool,
     output: Output,
 ) -> Result<(), Error> {
-    stream::stop(cluster, job).await?;
+    change_stream(cluster, job, StreamRequest::Stop).await?;
     let status = stream::end::wait(cluster, (&name, job), wait).await?;
     let open: Vec<_> = open_publishers(&status).collect();
     let value = json!({ "stream": name, "job": job, "waits_for": open, "ended": status.ended });

@@ -9,13 +9,13 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, ListedJob};
 use cortado_protocol::listing::JobRow;
 use cortado_report::escaped_inline;
+use cortado_sdk::Requests;
 use serde_json::json;
 
 use super::destination::Destination;
 use super::job_text;
 use super::output::{Output, receipt_line, table, warn};
 use super::results::finish;
-use crate::cluster::unexpected;
 use crate::sql::connect;
 use crate::{Cluster, Error, job, verify};
 
@@ -142,12 +142,10 @@ pub(super) async fn rejects(
             continue;
         }
         let request = ClientRequest::Rejects { job: id, table: index as u16 };
-        match cluster.request(&request).await? {
-            (ClientResponse::Rejects(rejects), _) => {
-                all.extend(rejects.into_iter().map(|reject| (files.name.as_str(), reject)));
-            }
-            (other, _) => return Err(unexpected(&other)),
-        }
+        let (ClientResponse::Rejects(rejects), _) = cluster.ask(request).await? else {
+            return Err(Error::unexpected());
+        };
+        all.extend(rejects.into_iter().map(|reject| (files.name.as_str(), reject)));
     }
     if output.json {
         // One line per row, since there may be many rows.

@@ -1,6 +1,5 @@
 //! `cortado log`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_report::time_of;
@@ -13,14 +12,14 @@ use crate::{Cluster, Error};
 /// most.
 const ROUND: Duration = Duration::from_secs(1);
 
-pub(super) async fn log(cluster: Arc<Cluster>, follow: bool, output: Output) -> Result<(), Error> {
-    let mut events = Events::new(cluster);
-    print(&events.next(Duration::ZERO).await?, output)?;
+pub(super) async fn log(cluster: &Cluster, follow: bool, output: Output) -> Result<(), Error> {
+    let mut events = Events::default();
+    print(&events.next(cluster, Duration::ZERO).await?, output)?;
     if !follow {
         return Ok(());
     }
     loop {
-        match events.next(ROUND).await {
+        match events.next(cluster, ROUND).await {
             Ok(news) => print(&news, output)?,
             // `--follow` continues until the cluster returns.
             Err(Error::Unreachable(reason)) => super::output::note(&reason.to_string()),

@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cortado_protocol::catalog::{CatalogRequest, NameState};
+use cortado_protocol::catalog::{CatalogRequest, Listing, NameState};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::outbox::{OutboxStatus, Position};
 use cortado_protocol::stream::Cursor;
 use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{Edge, JobId};
-use cortado_sdk::{terms, views};
+use cortado_sdk::{Requests, terms, views};
 use cortado_stream::statement::{Record, STATEMENTS};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::output::warn;
-use crate::cluster::unexpected;
 use crate::{Cluster, Error, stream};
 
 /// How long a stream has for its answer. It may have lost batches together with the catalog.
@@ -46,13 +45,18 @@ impl LostCommit {
     }
 }
 
-/// Those of all running streams. It warns of a stream that does not tell all of them.
+/// The catalog, with the contents of the `wanted` objects.
+pub(super) async fn read_catalog(cluster: &Cluster, wanted: Vec<JobId>) -> Result<Listing, Error> {
+    let read = CatalogRequest::Read { wanted, known: None, may_lag: false };
+    match cluster.ask(ClientRequest::Catalog(read)).await?.0 {
+        ClientResponse::Listing(listing) => Ok(listing),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// The lost commits of all running streams. It warns of a stream that does not tell all of them.
 pub(super) async fn list(cluster: &Cluster) -> Result<Vec<LostCommit>, Error> {
-    let read = CatalogRequest::Read { wanted: Vec::new(), known: None, may_lag: false };
-    let listing = match cluster.request(&ClientRequest::Catalog(read)).await?.0 {
-        ClientResponse::Listing(listing) => listing,
-        other => return Err(unexpected(&other)),
-    };
+    let listing = read_catalog(cluster, Vec::new()).await?;
     let names = listing.objects.names.iter();
     let streams = names.filter(|name| name.id.view.is_none() && name.state == NameState::Live);
     let all = join_all(streams.map(|name| {

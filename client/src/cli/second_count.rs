@@ -242,7 +242,7 @@ pub(super) async fn replay(
         Selection::Publisher(name, from) => {
             // The times of the newest generation.
             let (mut newest, mut times) = (None, (i64::MAX, i64::MIN));
-            let add = |publisher: &Publisher, events: Vec<StoredEvent>, _| {
+            let mut add = |publisher: &Publisher, events: Vec<StoredEvent>, _| {
                 if newest < Some(publisher.generation) {
                     (newest, times) = (Some(publisher.generation), (i64::MAX, i64::MIN));
                 }
@@ -255,7 +255,8 @@ pub(super) async fn replay(
                 Ok(())
             };
             let cuts = (Cut::default(), &Cut::default());
-            let stood = history::events_of(cluster, job, cuts, |other| other == name, add).await?;
+            let stood =
+                history::events(cluster, job, cuts, &|other| other == name, &mut add).await?;
             if newest.is_none()
                 && stood.status.publishers.iter().all(|listed| listed.publisher.name != name)
             {

@@ -1,15 +1,14 @@
 //! Opens a session at a node.
 
 use std::net::SocketAddr;
-use std::time::Instant;
 
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
-use cortado_sdk::upload::Port as _;
-use cortado_sdk::{Causes, Error, NoAnswer, Requests};
+use cortado_sdk::{Causes, Error, NoAnswer};
 use cortado_session::lock;
+use tokio::time::Instant;
 
 use super::connections::Lasting;
-use super::{Cluster, ROUND_PAUSE, VIEW_TIMEOUT};
+use super::{Cluster, VIEW_TIMEOUT};
 
 impl Cluster {
     /// The stream of a new session at a node that answers, with the node's address. The nodes that were `tried` come last.
@@ -44,11 +43,7 @@ impl Cluster {
                     }
                 }
             }
-            self.check_refusals(&causes)?;
-            if Instant::now() + ROUND_PAUSE >= deadline {
-                return Err(self.unreachable(&causes.to_string()));
-            }
-            tokio::time::sleep(ROUND_PAUSE).await;
+            self.end_round(deadline, &causes, None).await?;
         }
     }
 

@@ -148,7 +148,9 @@ pub(crate) async fn start(
     let cluster = Cluster::from_folder(folder.path())?;
     let deadline = (Instant::now(), time_for(1));
     loop {
-        let why = match cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await
+        let why = match cluster
+            .ask_node(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME)
+            .await
         {
             Ok((ClientResponse::Error(waits), _)) => return Ok((started, Some(waits.message))),
             Ok(_) => return Ok((started, None)),
@@ -220,7 +222,7 @@ pub(super) async fn start_and_await(
             break running;
         };
         let ran = !started.contains(&node.name());
-        match cluster.ask(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await {
+        match cluster.ask_node(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await {
             Ok((ClientResponse::Cluster(view), _)) if sees_all(&view, &running) => {
                 views.insert(node.name(), view);
             }
@@ -238,7 +240,11 @@ pub(super) async fn start_and_await(
     let view = view.ok_or_else(|| Error::bad_input("the cluster has no nodes"))?;
     // The catalog begins only while all nodes run. This waits for it, and `cortado nodes` says why if it does not come.
     let _ = cluster
-        .ask(running[0].client_addr(), &ClientRequest::Catalog(CatalogRequest::LIST), ANSWER_TIME)
+        .ask_node(
+            running[0].client_addr(),
+            &ClientRequest::Catalog(CatalogRequest::LIST),
+            ANSWER_TIME,
+        )
         .await;
     let view = match usize::from(view.replicas) < running.len().min(folder.wanted.replicas.into()) {
         true => crate::copies::await_rise(&cluster).await.unwrap_or(view),

@@ -66,7 +66,7 @@ impl<'r> Run<'r> {
             let events: u64 = self.generations(&status).map(|listed| listed.events).sum();
             if events != read {
                 (read, advanced_at) = (events, Instant::now());
-            } else if advanced_at.elapsed() >= self.cluster.patience() {
+            } else if advanced_at.elapsed() >= self.cluster.patience {
                 return Err(Error::unreachable("the stream has not read them yet"));
             }
             tokio::time::sleep((began.elapsed() / 4).clamp(PAUSE, stream::POLL_EVERY)).await;

@@ -98,23 +98,19 @@ impl<'p> Candidates<'p> {
                 parts.all.retain(|(part, _)| unread.contains_key(part));
             }
             let is_wanted = |name: &str| !(skips_replays && name.starts_with(REPLAY));
-            let compare = |_: &_, events: Vec<_>| {
+            let mut compare = |_: &_, events: Vec<_>, _| {
                 events.into_iter().for_each(|event| self.supersede(event));
                 Ok(())
             };
-            parts.visit_after(&Cut::default(), is_wanted, compare).await?;
-            let mut publishers = status.publishers;
-            publishers.retain(|listed| is_wanted(&listed.publisher.name));
-            for listed in publishers {
-                for &(from, to) in
-                    unread.get(&listed.publisher.edge()).into_iter().flat_map(Coverage::intervals)
-                {
-                    let compare = |events: Vec<_>, _| {
-                        events.into_iter().for_each(|event| self.supersede(event));
-                        Ok(())
-                    };
+            parts
+                .visit_after(&Cut::default(), is_wanted, |of, events| compare(of, events, 0))
+                .await?;
+            let publishers = status.publishers.iter().map(|listed| &listed.publisher);
+            for publisher in publishers.filter(|publisher| is_wanted(&publisher.name)) {
+                let unread = unread.get(&publisher.edge());
+                for &(from, to) in unread.into_iter().flat_map(Coverage::intervals) {
                     let (next, ..) =
-                        history::each_event(cluster, job, (&listed.publisher, from..to), compare)
+                        history::each_event(cluster, job, (publisher, from..to), &mut compare)
                             .await?;
                     if next < to {
                         return Err(cluster.unreachable(

@@ -34,18 +34,12 @@ impl Marks {
     ) -> Result<Self, Error> {
         let mut marks =
             Self { plan: plan.clone(), latest_ms: HashMap::new(), lengths: HashSet::new() };
-        let add = |_: &_, events: Vec<StoredEvent>, _| {
+        let mut add = |_: &_, events: Vec<StoredEvent>, _| {
             events.iter().filter(|event| !event.raw.is_empty()).for_each(|event| marks.add(event));
             Ok(())
         };
-        history::events_of(
-            cluster,
-            job,
-            (Cut::default(), &Cut::default()),
-            |name| name.starts_with(REPLAY),
-            add,
-        )
-        .await?;
+        let cuts = (Cut::default(), &Cut::default());
+        history::events(cluster, job, cuts, &|name| name.starts_with(REPLAY), &mut add).await?;
         Ok(marks)
     }
 

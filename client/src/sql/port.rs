@@ -14,14 +14,12 @@ use cortado_protocol::frame::Channel;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::version::Versions;
-use cortado_sdk::upload::Uploader;
 use cortado_sdk::{Error, Observer, Progress, Reply, Requests};
 use cortado_session::connection::{Connection, Nodes};
 use cortado_session::{Options, Port, Session, lock};
 use futures_util::future::BoxFuture;
 
 use super::objects::FilesAndObjects;
-use crate::upload::LocalFiles;
 use crate::{Cluster, job};
 
 /// Time between two looks at the stages of a long query.
@@ -73,7 +71,7 @@ impl Nodes for SessionPort {
 
 impl Requests for SessionPort {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        Requests::ask(&*self.0, request)
+        self.0.ask(request)
     }
 
     fn caller(&self) -> &Caller {
@@ -100,9 +98,7 @@ impl Port for SessionPort {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, ()> {
-        let uploader = Uploader::new(self.0.clone(), spec.job, observer);
-        let files = LocalFiles::new(&self.0, root);
-        Box::pin(async move { uploader.send_missing(spec, &files).await })
+        Box::pin(job::send_missing(&self.0, spec, root, observer))
     }
 
     fn wait<'a>(
@@ -111,11 +107,9 @@ impl Port for SessionPort {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus> {
-        let uploader = Uploader::new(self.0.clone(), spec.job, observer);
-        let files = LocalFiles::new(&self.0, root);
         Box::pin(async move {
             tokio::select! {
-                ended = uploader.wait(spec, &files, job::POLLING) => ended,
+                ended = job::wait(&self.0, spec, root, observer) => ended,
                 never = watch(&self.0, spec.job, observer) => match never {},
             }
         })

@@ -47,7 +47,7 @@ pub(crate) async fn wait(
         }
         let is_suspended =
             now.stall.as_ref().is_some_and(|stall| stall.cause == StallCause::Suspended);
-        if is_suspended || !for_all && changed_at.elapsed() >= cluster.patience() {
+        if is_suspended || !for_all && changed_at.elapsed() >= cluster.patience {
             let why = now.waits_for.unwrap_or_else(|| "it does not advance".to_owned());
             let message = format!("stream '{name}' was stopped and has not ended yet: {why}");
             return Err(Error::unreachable(message));

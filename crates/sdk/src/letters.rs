@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Place, PublisherStatus, StreamRequest, StreamResponse};
 use cortado_report::text_of;
 use cortado_stream::{Kind, StreamPlan};
@@ -14,6 +13,7 @@ use futures_util::future::try_join_all;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
+use crate::requests::ask_stream;
 use crate::{Error, Requests, outputs, streams};
 
 /// Pause between two looks at a stream whose letters are not published.
@@ -123,8 +123,8 @@ pub async fn event_of(
 ) -> Result<Option<Bytes>, Error> {
     let place = Place::from_text(text_of(row, "dead_id")).filter(|_| is_of_invalid(row));
     let (None, Some(place)) = (whole(row), place) else { return Ok(whole(row)) };
-    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Dead(place))).await {
-        Ok((ClientResponse::Stream(StreamResponse::Dead { .. }), raw)) => Ok(Some(raw)),
+    match ask_stream(cluster, job, StreamRequest::Dead(place)).await {
+        Ok((StreamResponse::Dead { .. }, raw)) => Ok(Some(raw)),
         Ok(_) => Err(Error::unexpected()),
         Err(Error::NotFound(_)) => Ok(None),
         Err(error) => Err(error),

@@ -1,11 +1,11 @@
 //! Reads the rows that a stream publishes.
 
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, Row, RowPages, StreamRequest, StreamResponse};
 use cortado_protocol::{JobId, frame};
 use cortado_report::object_of;
 use serde_json::{Map, Value};
 
+use crate::requests::ask_stream;
 use crate::{Error, Requests};
 
 /// Rows of an output.
@@ -33,8 +33,8 @@ pub async fn rows(
     let (mut pages, mut all_gone) = (RowPages::default(), 0);
     loop {
         let request = StreamRequest::Rows { output: output.to_owned(), after };
-        let (answer, tail) = cluster.ask(ClientRequest::Stream(job, request)).await?;
-        let ClientResponse::Stream(StreamResponse::Rows { ended, cursor, gone }) = answer else {
+        let (answer, tail) = ask_stream(cluster, job, request).await?;
+        let StreamResponse::Rows { ended, cursor, gone } = answer else {
             return Err(Error::unexpected());
         };
         let unread = |error| Error::unreachable(format!("a node's rows can't be read: {error}"));
@@ -47,6 +47,27 @@ pub async fn rows(
     }
 }
 
+/// Visits the present rows of an output after a cursor, page by page. Returns the position behind them.
+///
+/// # Errors
+/// Like [`rows`].
+pub async fn each_page(
+    cluster: &dyn Requests,
+    job: JobId,
+    output: &str,
+    mut cursor: Cursor,
+    visit: &mut (dyn FnMut(&Rows) + Send),
+) -> Result<Cursor, Error> {
+    loop {
+        let page = rows(cluster, job, output, cursor.clone()).await?;
+        visit(&page);
+        if page.cursor == cursor {
+            return Ok(cursor);
+        }
+        cursor = page.cursor;
+    }
+}
+
 /// All present rows of an output, as JSON objects, in the order of their cursors.
 ///
 /// # Errors
@@ -56,13 +77,8 @@ pub async fn all_rows(
     job: JobId,
     output: &str,
 ) -> Result<Vec<Map<String, Value>>, Error> {
-    let (mut all, mut cursor) = (Vec::new(), Cursor::default());
-    loop {
-        let answer = rows(cluster, job, output, cursor.clone()).await?;
-        all.extend(answer.rows.iter().filter_map(object_of));
-        if answer.cursor == cursor {
-            return Ok(all);
-        }
-        cursor = answer.cursor;
-    }
+    let mut all = Vec::new();
+    let mut add = |page: &Rows| all.extend(page.rows.iter().filter_map(object_of));
+    each_page(cluster, job, output, Cursor::default(), &mut add).await?;
+    Ok(all)
 }

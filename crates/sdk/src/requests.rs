@@ -12,6 +12,7 @@ use cortado_protocol::job::{JobSpec, JobState, JobStatus};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
+use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
@@ -121,6 +122,27 @@ pub async fn status_after(
         (ClientResponse::Status(status), _) => Ok(status),
         _ => Err(Error::unexpected()),
     }
+}
+
+/// The answer to a request about a stream, and its tail.
+pub async fn ask_stream(
+    cluster: &dyn Requests,
+    job: JobId,
+    request: StreamRequest,
+) -> Result<(StreamResponse, Bytes), Error> {
+    match cluster.ask(ClientRequest::Stream(job, request)).await? {
+        (ClientResponse::Stream(answer), tail) => Ok((answer, tail)),
+        _ => Err(Error::unexpected()),
+    }
+}
+
+/// Sends a request that changes a stream, and returns once that is durable.
+pub async fn change_stream(
+    cluster: &dyn Requests,
+    job: JobId,
+    request: StreamRequest,
+) -> Result<(), Error> {
+    status_after(cluster, ClientRequest::Stream(job, request)).await.map(drop)
 }
 
 /// The state of a job: at once, or after a change within `wait`.

@@ -6,18 +6,17 @@ use std::time::Duration;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::CatalogRequest;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
-use cortado_protocol::stream::{LateTimes, LetterFilter, Vacuum, Vacuumed};
+use cortado_protocol::stream::{LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
-use cortado_protocol::view::{Acknowledgement, ViewId, ViewRequest, ViewResponse};
+use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
 use cortado_report::newest;
 use cortado_stream::StreamPlan;
 use tokio::time::Instant;
 
-use crate::requests::{self, Requests, status_after};
-use crate::views::record;
+use crate::requests::{self, Requests, ask_stream, change_stream, status_after};
 use crate::{Error, terms};
 
 /// Time limit for the end of a stopped stream's publishers. Those of nodes end by themselves.
@@ -233,8 +232,7 @@ pub async fn put_schemas(
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
     let (_, rules) = cluster.terms().await?;
-    let request = ClientRequest::Stream(job, StreamRequest::put_schemas(rules, set, files));
-    status_after(cluster, request).await.map(drop)
+    change_stream(cluster, job, StreamRequest::put_schemas(rules, set, files)).await
 }
 
 /// The number and the files of the newest schema set.
@@ -242,8 +240,8 @@ pub async fn put_schemas(
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Requests::ask`].
 pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
-    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Schemas)).await? {
-        (ClientResponse::Stream(StreamResponse::Schemas { set, files }), _) => Ok((set, files)),
+    match ask_stream(cluster, job, StreamRequest::Schemas).await? {
+        (StreamResponse::Schemas { set, files }, _) => Ok((set, files)),
         _ => Err(Error::unexpected()),
     }
 }
@@ -253,10 +251,8 @@ pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<Sch
 /// # Errors
 /// Like [`Requests::ask`].
 pub async fn status(cluster: &dyn Requests, job: JobId) -> Result<StreamStatus, Error> {
-    match cluster.ask(ClientRequest::Stream(job, StreamRequest::Status)).await? {
-        (ClientResponse::Stream(StreamResponse::Status(status)), tail) => {
-            Ok(status.with_tail(&tail))
-        }
+    match ask_stream(cluster, job, StreamRequest::Status).await? {
+        (StreamResponse::Status(status), tail) => Ok(status.with_tail(&tail)),
         _ => Err(Error::unexpected()),
     }
 }
@@ -270,14 +266,11 @@ pub async fn vacuum(
     job: JobId,
     letters: LetterFilter,
 ) -> Result<Vacuumed, Error> {
-    let request =
-        ClientRequest::Stream(job, StreamRequest::Vacuum(Vacuum { id: terms::random(), letters }));
+    let request = StreamRequest::Vacuum(Vacuum { id: terms::random(), letters });
     loop {
-        match cluster.ask(request.clone()).await?.0 {
-            ClientResponse::Stream(StreamResponse::Vacuumed(Some(outcome))) => return Ok(outcome),
-            ClientResponse::Stream(StreamResponse::Vacuumed(None)) => {
-                tokio::time::sleep(LOOK_EVERY / 4).await
-            }
+        match ask_stream(cluster, job, request.clone()).await?.0 {
+            StreamResponse::Vacuumed(Some(outcome)) => return Ok(outcome),
+            StreamResponse::Vacuumed(None) => tokio::time::sleep(LOOK_EVERY / 4).await,
             _ => return Err(Error::unexpected()),
         }
     }
@@ -288,32 +281,10 @@ pub async fn gaps(
     cluster: &dyn Requests,
     job: JobId,
 ) -> Result<(LateGaps, BTreeMap<ViewId, ViewGaps>), Error> {
-    match cluster.ask(ClientRequest::Stream(job, StreamRequest::View(ViewRequest::Gaps))).await?.0 {
-        ClientResponse::Stream(StreamResponse::View(ViewResponse::Gaps { late, views })) => {
-            Ok((late, views))
-        }
+    match ask_stream(cluster, job, StreamRequest::View(ViewRequest::Gaps)).await?.0 {
+        StreamResponse::View(ViewResponse::Gaps { late, views }) => Ok((late, views)),
         _ => Err(Error::unexpected()),
     }
-}
-
-/// The events that came too late for a running stream.
-///
-/// # Errors
-/// Like [`Requests::ask`].
-pub async fn late_gaps(cluster: &dyn Requests, job: JobId) -> Result<LateGaps, Error> {
-    Ok(gaps(cluster, job).await?.0)
-}
-
-/// Ends the warnings of these late events, among which are those that were acknowledged before.
-///
-/// # Errors
-/// Like [`Requests::ask`].
-pub async fn acknowledge_late(
-    cluster: &dyn Requests,
-    job: JobId,
-    late: LateTimes,
-) -> Result<(), Error> {
-    record(cluster, job, ViewRequest::Acknowledge(Acknowledgement::Late(late))).await
 }
 
 /// Sentences about the members and the webhooks that may still hold what a vacuum has removed.

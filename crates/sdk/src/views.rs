@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, ListedJob};
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
 use cortado_protocol::view::{ViewRequest, ViewResponse, ViewStatus, Worker};
@@ -12,7 +11,7 @@ use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::Error;
-use crate::requests::{Requests, status_after};
+use crate::requests::{Requests, ask_stream, change_stream};
 
 /// How long the ring waits for its streams. People look at it while nodes fail.
 const WORKERS_PATIENCE: Duration = Duration::from_secs(1);
@@ -26,10 +25,8 @@ pub async fn ask(
 ) -> Result<Option<(ViewResponse, Bytes)>, Error> {
     // A page also fails for a row that can't be computed.
     let is_page = request.page().is_some();
-    match cluster.ask(ClientRequest::Stream(stream, StreamRequest::View(request))).await {
-        Ok((ClientResponse::Stream(StreamResponse::View(answer)), tail)) => {
-            Ok(Some((answer, tail)))
-        }
+    match ask_stream(cluster, stream, StreamRequest::View(request)).await {
+        Ok((StreamResponse::View(answer), tail)) => Ok(Some((answer, tail))),
         Ok(_) => Err(Error::unexpected()),
         Err(Error::NotFound(_)) => Ok(None),
         Err(Error::Ended(_)) if !is_page => Ok(None),
@@ -43,9 +40,7 @@ pub async fn record(
     stream: JobId,
     request: ViewRequest,
 ) -> Result<(), Error> {
-    status_after(cluster, ClientRequest::Stream(stream, StreamRequest::View(request)))
-        .await
-        .map(drop)
+    change_stream(cluster, stream, StreamRequest::View(request)).await
 }
 
 /// The views of a stream.

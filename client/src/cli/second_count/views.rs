@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use cortado_engine::FinalError;
 use cortado_engine::view::View;
-use cortado_protocol::stream::StreamStatus;
+use cortado_protocol::stream::{Publisher, StoredEvent, StreamStatus};
 use cortado_protocol::view::ViewStatus;
 use cortado_protocol::{JobId, frame};
 use cortado_stream::statement::{Record, STATEMENTS};
@@ -140,19 +140,15 @@ impl Source<'_> {
         let partials = published.iter().map(|view| Partials::new(&view.view, &columns));
         let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;
         let (mut kept, date) = (KeptEvents::default(), views::epochs(cluster, job, plan).await?);
-        let reading = history::all_events(
-            cluster,
-            job,
-            (Cut::default(), &least),
-            |publisher, mut events, _| {
-                date(publisher.edge(), &mut events);
-                kept.add(plan, publisher.edge(), &events);
-                partials.iter_mut().try_for_each(|partial| partial.add(&events)).map_err(failed)?;
-                events.into_iter().for_each(|event| take_id(event.id));
-                Ok(())
-            },
-        );
-        let stood = reading.await?;
+        let mut add = |publisher: &Publisher, mut events: Vec<StoredEvent>, _| {
+            date(publisher.edge(), &mut events);
+            kept.add(plan, publisher.edge(), &events);
+            partials.iter_mut().try_for_each(|partial| partial.add(&events)).map_err(failed)?;
+            events.into_iter().for_each(|event| take_id(event.id));
+            Ok(())
+        };
+        let cuts_to_read = (Cut::default(), &least);
+        let stood = history::events(cluster, job, cuts_to_read, &|_| true, &mut add).await?;
         let events = &kept.finish(stood.status.retired_ms());
         for (Published { status, rows, settled, .. }, partials) in published.iter().zip(&partials) {
             visit(RecountedView {

@@ -47,11 +47,9 @@ impl Events {
 
     /// Adds a line to the last of some batches, or to a new one if that is full.
     pub fn push_to(batches: &mut Vec<Self>, line: Line<'_>) {
-        if !batches.last().is_some_and(|last| last.has_room(1, line.text.len() + 1)) {
-            batches.push(Self::default());
-        }
-        if let Some(last) = batches.last_mut() {
-            last.push(line);
+        match batches.last_mut() {
+            Some(last) if last.has_room(1, line.text.len() + 1) => last.push(line),
+            _ => batches.push_mut(Self::default()).push(line),
         }
     }
 

@@ -87,14 +87,6 @@ impl Invalid {
         batches.iter().flat_map(|events| flaws(plan, events, terms)).collect()
     }
 
-    /// Takes the outcome of the next event.
-    fn push(&mut self, flaw: Option<Flaw>) {
-        self.places.extend(flaw.is_some().then_some(self.received));
-        let listed = flaw.filter(|_| self.listed.len() < LISTED);
-        self.listed.extend(listed.map(|flaw| (self.received, flaw)));
-        self.received += 1;
-    }
-
     /// A sentence about the first one.
     pub fn message(&self) -> String {
         let Some((at, Flaw { reason, path, .. })) = self.listed.first() else {
@@ -124,7 +116,12 @@ pub(super) fn sentence(
 impl FromIterator<Option<Flaw>> for Invalid {
     fn from_iter<I: IntoIterator<Item = Option<Flaw>>>(all: I) -> Self {
         let mut invalid = Self::default();
-        all.into_iter().for_each(|flaw| invalid.push(flaw));
+        for flaw in all {
+            invalid.places.extend(flaw.is_some().then_some(invalid.received));
+            let listed = flaw.filter(|_| invalid.listed.len() < LISTED);
+            invalid.listed.extend(listed.map(|flaw| (invalid.received, flaw)));
+            invalid.received += 1;
+        }
         invalid
     }
 }
