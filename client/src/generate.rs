@@ -11,4 +11,4 @@ mod uuids;
 mod writer;
 
 pub(crate) use random::Random;
-pub(crate) use writer::CsvWriter;
+pub(crate) use writer::{CsvWriter, WrittenFile};

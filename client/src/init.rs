@@ -28,36 +28,53 @@ pub(crate) use grow::{NewNode, add_node};
 use host::{Host, check_different, check_names};
 pub(crate) use renew::{Renewed, renew};
 
-/// The options.
-#[derive(Clone, Debug)]
+/// The options of `cortado init`. Their comments are its help.
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The cluster's name.
-    pub(crate) cluster: String,
-    /// Names or addresses of the hosts, one per node, as the nodes reach each other.
+    /// The cluster's name
+    #[arg(long, default_value = "cortado")]
+    pub(crate) name: String,
+    /// Number of nodes, if --hosts is not given: their hosts are named node-1, node-2, …
+    #[arg(long, default_value_t = 5)]
+    pub(crate) nodes: u16,
+    /// Names or addresses of the hosts, as the nodes reach each other
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
     pub(crate) hosts: Vec<String>,
-    /// Addresses at which clients reach the nodes, in the same order, if they are not the hosts.
+    /// Where clients reach the nodes, in the same order, if not at their hosts' port 7402
+    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
     pub(crate) published: Vec<SocketAddr>,
-    /// Addresses at which browsers reach the nodes, in the same order. With them, the nodes listen for HTTP on all
-    /// addresses, with TLS; without, only on loopback.
+    /// Where browsers reach the nodes, in the same order. The nodes then listen for HTTP on all addresses, with
+    /// TLS; otherwise only on loopback
+    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
     pub(crate) published_http: Vec<SocketAddr>,
-    /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's.
+    /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(crate) http_hosts: Vec<String>,
-    /// The nodes' data folder, on their hosts.
+    /// The nodes' data folder on their hosts
+    #[arg(long, value_name = "DIR", default_value = "data")]
     pub(crate) data: PathBuf,
-    /// Copies of each batch.
+    /// Copies of each batch
+    #[arg(long, default_value_t = 3)]
     pub(crate) replicas: u8,
-    /// Copies on disk before a batch is acknowledged.
+    /// Copies on disk before a batch is acknowledged
+    #[arg(long, default_value_t = 2)]
     pub(crate) min_copies: u8,
-    /// Timing of the failure detector.
+    /// Timing of the failure detector: shared is for small or shared machines
+    #[arg(long, value_enum, default_value_t = Timing::Lan)]
     pub(crate) timing: Timing,
-    /// The means to start dead nodes: `docker` or `none`.
+    /// What starts a node that has died
+    #[arg(long, default_value = "none", value_parser = ["docker", "none"])]
     pub(crate) reviver: String,
-    /// Whether clients may disturb the nodes (`cortado chaos`).
+    /// Let `cortado chaos` disturb the network and the disks of the nodes
+    #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
     pub(crate) allow_chaos: bool,
-    /// Whether an existing cluster is kept. It is [renewed](renew), and gets the nodes that it lacks and the ports of `published_http`.
+    /// Keep the cluster if it is in DIR already; it is renewed, and gets the nodes that it lacks and the ports of
+    /// --published-http
+    #[arg(long)]
     pub(crate) once: bool,
-    /// Group of the nodes, if they do not run as the owner of the folder: in containers. The folder `client` then
-    /// gets a copy of the profile, for clients in containers.
+    /// Group the nodes run with, if not as the owner of DIR: it may read their keys, and all files
+    /// belong to that owner
+    #[arg(long, value_name = "GID")]
     pub(crate) node_group: Option<u32>,
 }
 
@@ -121,7 +138,7 @@ pub(crate) fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
         Some(_) => fs::create_dir_all(dir).map_err(|source| Error::io("create", dir, source))?,
         None => files::private_folder(dir)?,
     }
-    let authorities = Authorities::make(&dir.join(Authorities::FOLDER), &options.cluster)?;
+    let authorities = Authorities::make(&dir.join(Authorities::FOLDER), &options.name)?;
 
     let join: Vec<_> = hosts.iter().map(|host| host.with_port(GOSSIP_PORT)).collect();
     // If a host has only an IPv6 address, all nodes need sockets for both kinds of addresses.
@@ -147,12 +164,12 @@ fn node_name(number: usize) -> NodeId {
 /// Keeps the cluster in `dir`, renews it, and adds the nodes that its profile does not list yet.
 fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
     let found = Profile::load(dir).map_err(internal)?;
-    if found.cluster != options.cluster {
+    if found.cluster != options.name {
         return Err(Error::bad_input(format!(
             "{} is of the cluster {}, not of {}: remove what is in it, or choose another folder",
             dir.display(),
             found.cluster,
-            options.cluster,
+            options.name,
         )));
     }
     renew(dir, &[], &options.http_hosts)?;
@@ -222,7 +239,7 @@ fn config(
 ) -> String {
     let own = host.name().filter(|name| *name != node.as_str());
     let config = NodeConfig {
-        cluster: &options.cluster,
+        cluster: &options.name,
         node,
         data: &options.data,
         bind,
@@ -257,7 +274,7 @@ fn write_profile(
     } else {
         options.published.iter().map(SocketAddr::to_string).collect()
     };
-    let mut profile = Profile::new(dir, &options.cluster, addresses);
+    let mut profile = Profile::new(dir, &options.name, addresses);
     profile.published = nodes.iter().copied().zip(options.published.iter().copied()).collect();
     authorities.write_client(&profile, "operator", Role::Admin)?;
     profile.save().map_err(internal)
@@ -269,7 +286,8 @@ mod tests {
 
     fn options(nodes: usize) -> Options {
         Options {
-            cluster: "c".into(),
+            name: "c".into(),
+            nodes: 0,
             hosts: (1..=nodes)
                 .map(|n| if n == 1 { "10.0.0.1".into() } else { format!("host-{n}") })
                 .collect(),
@@ -365,7 +383,7 @@ mod tests {
         let again = init(root.path(), &once(2)).unwrap();
         assert_eq!(again, Made { before: true, ..first });
         assert_eq!(fs::read(root.path().join("node-1/node.key")).unwrap(), key);
-        let error = init(root.path(), &Options { cluster: "d".into(), ..once(2) }).unwrap_err();
+        let error = init(root.path(), &Options { name: "d".into(), ..once(2) }).unwrap_err();
         assert!(error.to_string().contains("is of the cluster c, not of d"), "{error}");
         fs::remove_file(root.path().join(Profile::FILE)).unwrap();
         let error = init(root.path(), &once(2)).unwrap_err().to_string();
@@ -464,7 +482,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let [dir, other, out] = ["c", "d", "new"].map(|name| root.path().join(name));
         init(&dir, &options(1)).unwrap();
-        init(&other, &Options { cluster: "d".into(), ..options(1) }).unwrap();
+        init(&other, &Options { name: "d".into(), ..options(1) }).unwrap();
         let refused = |dir: &Path, node: NewNode, out: &Path, told: &str| {
             let error = add_node(dir, &node, out).unwrap_err();
             assert!(error.exit_code() == 2 && error.to_string().contains(told), "{error}");

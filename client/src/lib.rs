@@ -27,6 +27,7 @@ mod result;
 pub mod sql;
 pub mod stream;
 mod timing;
+mod up_options;
 mod upload;
 mod verify;
 mod views;

@@ -25,4 +25,4 @@ pub use nodes::NodeFolder;
 pub(crate) use page::page_token;
 pub use ports::PortClaim;
 pub(crate) use restart::restart;
-pub(crate) use up::{Options, UpReport, add, start, up};
+pub(crate) use up::{UpReport, add, start, up};

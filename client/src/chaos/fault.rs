@@ -6,7 +6,8 @@ use cortado_protocol::NodeId;
 use cortado_protocol::chaos::Disturbance;
 
 /// A kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum Kind {
     /// A node's process is killed.
     Kill,
@@ -28,39 +29,6 @@ pub(crate) enum Kind {
     DataCut,
     /// A node's event loop is blocked, while its membership continues.
     LoopStall,
-}
-
-impl Kind {
-    /// All kinds.
-    pub(crate) const ALL: [Self; 10] = [
-        Self::Kill,
-        Self::Pause,
-        Self::Partition,
-        Self::Oneway,
-        Self::Delay,
-        Self::Loss,
-        Self::DiskFull,
-        Self::DiskHang,
-        Self::DataCut,
-        Self::LoopStall,
-    ];
-
-    /// Its name on the command line.
-    #[must_use]
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Pause => "pause",
-            Self::Partition => "partition",
-            Self::Oneway => "oneway",
-            Self::Delay => "delay",
-            Self::Loss => "loss",
-            Self::DiskFull => "disk-full",
-            Self::DiskHang => "disk-hang",
-            Self::DataCut => "data-cut",
-            Self::LoopStall => "loop-stall",
-        }
-    }
 }
 
 /// A fault.

@@ -228,11 +228,13 @@ impl Iterator for Plan {
 
 #[cfg(test)]
 mod tests {
+    use clap::ValueEnum;
+
     use super::*;
 
     fn acts(seed: u64, until: Duration) -> Vec<Act> {
         let nodes = (1..=5).map(|n| format!("node-{n}").parse().unwrap()).collect();
-        Plan::new(seed, &Kind::ALL, nodes, until).collect()
+        Plan::new(seed, Kind::value_variants(), nodes, until).collect()
     }
 
     #[test]
@@ -245,7 +247,7 @@ mod tests {
     #[test]
     fn every_kind_of_fault_happens_and_no_node_is_hit_too_often() {
         let acts = acts(3, Duration::from_secs(3_600));
-        for kind in Kind::ALL {
+        for &kind in Kind::value_variants() {
             assert!(acts.iter().any(|act| act.fault.kind() == kind), "{kind:?}");
         }
         let mut hits: BTreeMap<NodeId, Vec<Duration>> = BTreeMap::new();

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cortado_protocol::access::Token;
 use cortado_protocol::rights::Role;
 use serde_json::json;
 
@@ -71,43 +72,31 @@ pub(super) async fn page(
 pub(super) async fn tokens(cluster: &Cluster, output: Output) -> Result<(), Error> {
     let (tokens, (scopes, expiries)) = access::tokens(cluster).await?;
     let streams = |id: u64| scopes.get(&id).map_or(&[][..], Vec::as_slice);
-    let listed: Vec<_> = tokens
-        .iter()
-        .map(|token| {
-            json!({
-                "id": format!("{:016x}", token.id),
-                "name": token.name,
-                "role": token.role,
-                "streams": streams(token.id),
-                "made_ms": token.made_ms,
-                "expires_ms": expiries.get(&token.id),
-            })
+    let listed = |token: &Token| {
+        json!({
+            "id": format!("{:016x}", token.id),
+            "name": token.name,
+            "role": token.role,
+            "streams": streams(token.id),
+            "made_ms": token.made_ms,
+            "expires_ms": expiries.get(&token.id),
         })
-        .collect();
-    output.show(&json!({ "tokens": listed }), |_| {
+    };
+    let row = |Token { id, name, role, made_ms, .. }: &Token| {
+        let expires = match expiries.get(id) {
+            Some(unix_ms) if *unix_ms <= now_ms() => "expired".to_owned(),
+            Some(unix_ms) => time(*unix_ms),
+            None => "never".to_owned(),
+        };
+        let streams = streams(*id).join(", ");
+        vec![format!("{id:016x}"), name.clone(), role.to_string(), time(*made_ms), expires, streams]
+    };
+    output.show(&json!({ "tokens": Vec::from_iter(tokens.iter().map(listed)) }), |_| {
         if tokens.is_empty() {
             return "no tokens; `cortado init token NAME --role ROLE` makes one".into();
         }
-        let rows = tokens
-            .iter()
-            .map(|token| {
-                let (id, role) = (format!("{:016x}", token.id), token.role.to_string());
-                let expires = match expiries.get(&token.id) {
-                    Some(unix_ms) if *unix_ms <= now_ms() => "expired".to_owned(),
-                    Some(unix_ms) => time(*unix_ms),
-                    None => "never".to_owned(),
-                };
-                vec![
-                    id,
-                    token.name.clone(),
-                    role,
-                    time(token.made_ms),
-                    expires,
-                    streams(token.id).join(", "),
-                ]
-            })
-            .collect();
-        table(&["TOKEN", "NAME", "ROLE", "MADE", "EXPIRES", "STREAMS"], &[], rows)
+        let head = ["TOKEN", "NAME", "ROLE", "MADE", "EXPIRES", "STREAMS"];
+        table(&head, &[], tokens.iter().map(row).collect())
     })
 }
 
@@ -121,15 +110,14 @@ fn time(unix_ms: u64) -> String {
 }
 
 pub(super) async fn revoke(cluster: &Cluster, what: &str, output: Output) -> Result<(), Error> {
-    let revoked = access::revoke(cluster, what).await?;
-    let value = match &revoked {
-        Revoked::Certificate(file) => json!({ "certificate": file, "state": "revoked" }),
-        Revoked::Token(id) => json!({ "token": format!("{id:016x}"), "state": "revoked" }),
-    };
-    output.show(&value, |_| match &revoked {
+    let (value, what) = match access::revoke(cluster, what).await? {
         Revoked::Certificate(file) => {
-            format!("{} opens nothing any more, on any node", file.display())
+            (json!({ "certificate": file, "state": "revoked" }), file.display().to_string())
         }
-        Revoked::Token(id) => format!("the token {id:016x} opens nothing any more, on any node"),
-    })
+        Revoked::Token(id) => (
+            json!({ "token": format!("{id:016x}"), "state": "revoked" }),
+            format!("the token {id:016x}"),
+        ),
+    };
+    output.show(&value, |_| format!("{what} opens nothing any more, on any node"))
 }

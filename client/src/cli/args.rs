@@ -16,29 +16,23 @@ use cortado_protocol::{JobId, NodeId};
 
 use super::read_options::ReadOption;
 use crate::Error;
-use crate::generate::coffee::Month;
+use crate::generate::coffee::CoffeeOptions;
 
 pub(super) use backup::{BackupCommand, NameArguments, OfflineCommand};
 pub(super) use chaos::{ChaosCommand, Group};
 pub(super) use events::{
-    DeadArguments, DeadCommand, EventsArguments, EventsCommand, GeneratorArguments,
-    PublishArguments,
+    AuditArguments, DeadArguments, DeadCommand, EventsArguments, EventsCommand, PublishArguments,
+    ReplayArguments,
 };
 pub(super) use init::{InitArguments, InitCommand, NewNodeArguments};
 pub(super) use local::LocalCommand;
 #[cfg(target_os = "linux")]
-pub(super) use local::{NodeArguments, Reviver};
+pub(super) use local::NodeArguments;
 pub(super) use sql::{RowFormat, SqlArguments, Types};
 
-/// Version, git revision and protocol version.
-pub(super) const VERSION: &str = version();
-
-const fn version() -> &'static str {
-    const {
-        // A test compares the number with the protocol crate.
-        concat!(env!("CARGO_PKG_VERSION"), " (", env!("CORTADO_REVISION"), ", protocol 26)")
-    }
-}
+/// Version, git revision and protocol version. A test compares the last with the protocol crate.
+pub(super) const VERSION: &str =
+    concat!(env!("CARGO_PKG_VERSION"), " (", env!("CORTADO_REVISION"), ", protocol 26)");
 
 /// Count data exactly once on a cluster without a broker
 ///
@@ -416,27 +410,13 @@ pub(super) enum GenCommand {
 Examples:
   cortado gen coffee --out data
   cortado gen coffee --out small --months 202401 --transactions-per-month 1000 --users 500")]
-    Coffee(CoffeeArguments),
-}
-
-/// Arguments of `gen coffee`.
-#[derive(Debug, Args)]
-pub(super) struct CoffeeArguments {
-    /// Folder for the dataset
-    #[arg(long, value_name = "DIR")]
-    pub(super) out: PathBuf,
-    /// Months of sales
-    #[arg(long, value_name = "YYYYMM", value_delimiter = ',', default_value = "202401,202501")]
-    pub(super) months: Vec<Month>,
-    /// Transactions in each month
-    #[arg(long, value_name = "COUNT", default_value_t = 620_000)]
-    pub(super) transactions_per_month: u64,
-    /// Registered customers
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000_000)]
-    pub(super) users: u64,
-    /// Seed of the random numbers
-    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
-    pub(super) seed: u64,
+    Coffee {
+        /// Folder for the dataset
+        #[arg(long, value_name = "DIR")]
+        out: PathBuf,
+        #[command(flatten)]
+        options: CoffeeOptions,
+    },
 }
 
 /// Parses an id for a new job.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,8 +13,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::{Cursor, Publisher, StoredEvent, StreamStatus};
 use cortado_stream::{Cut, StreamPlan};
 use serde_json::{Map, Value, json};
+use tempfile::TempPath;
 use tokio::signal::unix::SignalKind;
 
+use super::args::AuditArguments;
 use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
 use super::publish_command::new_name;
@@ -33,40 +35,22 @@ pub(super) fn wrong(error: AuditError) -> Error {
     }
 }
 
-/// A file that is deleted in the end.
-pub(super) struct Temporary(pub(super) PathBuf);
-
-impl Temporary {
-    pub(super) fn new() -> Self {
-        Self(std::env::temp_dir().join(new_name("cortado-audit-")))
-    }
-}
-
-impl Drop for Temporary {
-    fn drop(&mut self) {
-        // The file is not needed any more. Where files can't be deleted, it stays.
-        let _ = std::fs::remove_file(&self.0);
-    }
-}
-
-/// How a file is kept up to date: the options of the command.
-pub(super) struct Options<'o> {
-    pub(super) follow: bool,
-    pub(super) prune: bool,
-    pub(super) lag_file: Option<LagFile<'o>>,
+/// The path of a file that is deleted in the end.
+pub(super) fn temporary() -> Result<TempPath, Error> {
+    let path = std::env::temp_dir().join(new_name("cortado-audit-"));
+    TempPath::try_from_path(&path).map_err(|source| Error::io("resolve", &path, source))
 }
 
 /// Writes or continues an audit file, and queries it.
 pub(super) async fn run(
     cluster: &Arc<Cluster>,
-    job: JobId,
-    (out, sql): (Option<&Path>, Option<&str>),
-    Options { follow, prune, lag_file }: Options<'_>,
+    (stream, job): (&str, JobId),
+    AuditArguments { out, sql, follow, prune, lag_file, .. }: AuditArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let temporary = out.is_none().then(Temporary::new);
-    let path =
-        out.or(temporary.as_ref().map(|file| file.0.as_path())).unwrap_or_else(|| Path::new(""));
+    let lag_file = lag_file.as_deref().map(|path| LagFile { path, stream });
+    let temporary = out.is_none().then(temporary).transpose()?;
+    let path = out.as_deref().or(temporary.as_deref()).unwrap_or(Path::new(""));
     let plan = history::plan(cluster, job).await?;
     let mut file = AuditFile::open(path, &job.to_string(), &plan).map_err(wrong)?;
     let written = AtomicU64::new(file.counts().map_err(wrong)?.events());
@@ -98,7 +82,7 @@ pub(super) async fn run(
     let counts = file.counts().map_err(wrong)?;
     drop(file);
     if let Some(sql) = sql {
-        return show(&query(path, sql).map_err(wrong)?, output);
+        return show(&query(path, &sql).map_err(wrong)?, output);
     }
     let value = json!({
         "file": path, "counted": counts.counted, "duplicates": counts.duplicates,
@@ -141,10 +125,8 @@ async fn lag_of(cluster: &Cluster, job: JobId, written: &AtomicU64) -> Result<u6
 
 /// It includes the invalid events of the publishers that the status does not list.
 fn valid_events(status: &StreamStatus) -> u64 {
-    status
-        .events
-        .received
-        .saturating_sub(status.publishers.iter().map(|publisher| publisher.dead).sum())
+    let dead = status.publishers.iter().map(|publisher| publisher.dead).sum();
+    status.events.received.saturating_sub(dead)
 }
 
 /// Reports the lag by the clock: a step takes the longer, the further the file is behind.

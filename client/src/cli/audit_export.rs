@@ -11,7 +11,7 @@ use cortado_protocol::JobId;
 use cortado_stream::Cut;
 use serde_json::json;
 
-use super::audit_command::{Temporary, add_events, wrong};
+use super::audit_command::{add_events, temporary, wrong};
 use super::output::{Output, grouped};
 use crate::{Cluster, Error, history};
 
@@ -24,8 +24,8 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let failed = |source| Error::io("write", path, source);
     let mut lines = BufWriter::new(File::create(path).map_err(failed)?);
-    let (plan, temporary) = (history::plan(cluster, job).await?, Temporary::new());
-    let mut file = AuditFile::for_export(&temporary.0, &job.to_string(), &plan).map_err(wrong)?;
+    let (plan, temporary) = (history::plan(cluster, job).await?, temporary()?);
+    let mut file = AuditFile::for_export(&temporary, &job.to_string(), &plan).map_err(wrong)?;
     let written = AtomicU64::new(0);
     add_events(cluster, job, (&mut file, &written), Cut::default()).await?;
     file.export(|line| writeln!(lines, "{line}")).map_err(wrong)?.map_err(failed)?;

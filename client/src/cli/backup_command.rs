@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_backup::{Repository, Selection, Summary, Watcher};
+use cortado_backup::{Repository, Selection, Summary, Watcher, restore};
 
 use super::args::{BackupCommand, NameArguments, OfflineCommand};
 use super::output::{self, Output, bytes, grouped, quoted, table};
@@ -30,6 +30,12 @@ impl Watcher for ProgressBar {
     }
 }
 
+impl From<NameArguments> for Selection {
+    fn from(NameArguments { only, except }: NameArguments) -> Self {
+        Self { only, except }
+    }
+}
+
 /// Shows the progress of some work. `left` says what an interruption leaves.
 async fn watch<T>(
     left: &str,
@@ -51,8 +57,8 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let (mut session, cluster) = (backup_session(Arc::clone(&cluster)), &*cluster);
     match command {
-        BackupCommand::Create { target, names: NameArguments { only, except } } => {
-            let (target, selection) = (Repository::at(&target.place)?, Selection { only, except });
+        BackupCommand::Create { target, names } => {
+            let (target, selection) = (Repository::at(&target.place)?, Selection::from(names));
             let created =
                 watch("the same command goes on from the files that are written", async |bar| {
                     cortado_backup::create(cluster, &mut session, &target, &selection, bar).await
@@ -68,28 +74,15 @@ pub(super) async fn run(
                 )
             })
         }
-        BackupCommand::Restore {
-            target,
-            backup,
-            names: NameArguments { only, except },
-            skip_existing,
-        } => {
-            let (source, selection) = (Repository::at(&target.place)?, Selection { only, except });
-            let restored = watch(
-                "each object is restored whole or not at all; --skip-existing restores the others",
-                async |bar| {
-                    cortado_backup::restore(
-                        cluster,
-                        &mut session,
-                        (&source, backup.as_deref()),
-                        &selection,
-                        skip_existing,
-                        bar,
-                    )
-                    .await
-                },
-            )
-            .await?;
+        BackupCommand::Restore { target, backup, names, skip_existing } => {
+            let (source, selection) = (Repository::at(&target.place)?, Selection::from(names));
+            let source = (&source, backup.as_deref());
+            let left =
+                "each object is restored whole or not at all; --skip-existing restores the others";
+            let work = async |bar: &ProgressBar| {
+                restore(cluster, &mut session, source, &selection, skip_existing, bar).await
+            };
+            let restored = watch(left, work).await?;
             for stream in &restored.paused {
                 output::warn(&format!(
                     "webhooks wait for: cortado events resume --stream {}",
@@ -159,8 +152,8 @@ fn lines(verb: &str, backup: &Summary) -> String {
 
 fn check(faults: &[String]) -> Result<(), Error> {
     const ADVICE: &str = "Move any damaged file away. The next backup writes a missing file again, if the cluster still has its content";
-    faults
-        .is_empty()
-        .then_some(())
-        .ok_or_else(|| Error::incomplete(format!("{}\n{ADVICE}", faults.join("\n"))))
+    match faults {
+        [] => Ok(()),
+        _ => Err(Error::incomplete(format!("{}\n{ADVICE}", faults.join("\n")))),
+    }
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::ValueEnum;
 use cortado_protocol::NodeId;
 use serde_json::{Value, json};
 
@@ -43,13 +44,13 @@ pub(super) async fn run(
             }
             (Fault::Oneway { from, to }, lasts.time)
         }
-        ChaosCommand::Delay { nodes, ms, lasts } => (Fault::Delay { nodes, ms }, lasts.time),
-        ChaosCommand::Loss { nodes, percent, lasts } => {
-            (Fault::Loss { nodes, percent }, lasts.time)
+        ChaosCommand::Delay { ms, on } => (Fault::Delay { nodes: on.nodes, ms }, on.lasts.time),
+        ChaosCommand::Loss { percent, on } => {
+            (Fault::Loss { nodes: on.nodes, percent }, on.lasts.time)
         }
-        ChaosCommand::DiskFull { nodes, lasts } => (Fault::DiskFull(nodes), lasts.time),
-        ChaosCommand::DiskHang { nodes, lasts } => (Fault::DiskHang(nodes), lasts.time),
-        ChaosCommand::LoopStall { nodes, lasts } => (Fault::LoopStall(nodes), lasts.time),
+        ChaosCommand::DiskFull(on) => (Fault::DiskFull(on.nodes), on.lasts.time),
+        ChaosCommand::DiskHang(on) => (Fault::DiskHang(on.nodes), on.lasts.time),
+        ChaosCommand::LoopStall(on) => (Fault::LoopStall(on.nodes), on.lasts.time),
         ChaosCommand::DataCut { node, oneway: way, lasts } => {
             let others = chaos.nodes().into_iter().filter(|other| *other != node).collect();
             (Fault::DataCut { node, others, way }, lasts.time)
@@ -65,7 +66,7 @@ pub(super) async fn run(
             let duration = Duration::try_from_secs_f64(minutes * 60.0).map_err(|_| {
                 Error::bad_input(format!("--minutes {minutes}: expected a positive number"))
             })?;
-            let kinds = if only.is_empty() { Kind::ALL.to_vec() } else { only };
+            let kinds = if only.is_empty() { Kind::value_variants().to_vec() } else { only };
             return run_schedule(&chaos, &Weather { duration, seed, kinds }, output).await;
         }
     };
@@ -148,7 +149,7 @@ fn fault_json(fault: &Fault, lasts: Duration, silent: &[NodeId]) -> Value {
     let now = cortado_sdk::terms::now();
     json!({
         "unix_ms": now.as_millis() as u64,
-        "fault": fault.kind().name(),
+        "fault": fault.kind(),
         "nodes": fault.nodes(),
         "for_ms": lasts.as_millis() as u64,
         "unanswered": silent,

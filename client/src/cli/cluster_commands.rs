@@ -27,8 +27,8 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
         .with_pg_addrs(&pg_addrs)
         .with_tolerance(tolerance);
     output.show(&report, |report| {
-let tolerance = report.tolerance.as_ref().map(|tolerance| format!("\nthe cluster {}", tolerance.summary)).unwrap_or_default();
-let zones = zones_text(&zones);
+        let tolerance = report.tolerance.as_ref().map(|it| format!("\nthe cluster {}", it.summary));
+        let (tolerance, zones) = (tolerance.unwrap_or_default(), zones_text(&zones));
         let supervisor = match &view.supervisor {
             Some((node, term)) => format!("{node} (term {term})"),
             None => "none, an election is on".into(),
@@ -158,26 +158,16 @@ fn overdue_text(overdue: &Overdue) -> String {
 
 /// The members as a table, with their versions if these are given.
 pub(super) fn members_table(view: &ClusterView, versions: Option<&Versions>) -> String {
-    let rows = view
-        .members
-        .iter()
-        .map(|member| {
-            let mut row = vec![
-                member.id.to_string(),
-                if view.crash_looping.contains(&member.id) {
-                    "crash-looping".into()
-                } else {
-                    member.state.name().into()
-                },
-                member.client_addr.to_string(),
-                member.jobs.map_or_else(String::new, |jobs| jobs.to_string()),
-            ];
-            if let Some(terms) = versions.and_then(|versions| versions.of(member.id)) {
-                row.push(terms.program.clone());
-            }
-            row
-        })
-        .collect();
+    let row = |member: &MemberView| {
+        let is_looping = view.crash_looping.contains(&member.id);
+        let state = if is_looping { "crash-looping" } else { member.state.name() };
+        let jobs = member.jobs.map_or_else(String::new, |jobs| jobs.to_string());
+        let mut row =
+            vec![member.id.to_string(), state.into(), member.client_addr.to_string(), jobs];
+        row.extend(versions.and_then(|all| Some(all.of(member.id)?.program.clone())));
+        row
+    };
+    let rows = view.members.iter().map(row).collect();
     let head = ["NODE", "STATE", "CLIENTS", "JOBS", "VERSION"];
     table(if versions.is_some() { &head } else { &head[..4] }, &[3], rows)
 }

@@ -10,12 +10,10 @@ use cortado_sdk::requests::change_stream;
 use cortado_sdk::streams::open_publishers;
 use serde_json::{Value, json};
 
-use super::args::{DeadCommand, EventsArguments, EventsCommand};
+use super::args::{AuditArguments, DeadCommand, EventsArguments, EventsCommand};
 use super::events_text;
-use super::lag_file::LagFile;
 use super::output::{self, Output, grouped, table};
-use super::second_count::{self, Selection};
-use super::{audit_command, audit_export, dead_letters, publish_command};
+use super::{audit_command, audit_export, dead_letters, publish_command, second_count};
 use crate::publish::now_ms;
 use crate::stream::{self, POLL_EVERY, StreamSource};
 use crate::{Cluster, Error, history, views};
@@ -30,8 +28,7 @@ pub(super) async fn run(
 ) -> Result<(), Error> {
     let named = stream.as_deref();
     // Two commands need no stream that exists.
-    let chosen = stream::choose(&cluster, named);
-    match command {
+    let (stream, job) = match command {
         EventsCommand::Start { plan, schemas, window, regions } => {
             let mut source = StreamSource::load(&plan, schemas.as_deref())?;
             if let Some(window) = window {
@@ -48,40 +45,40 @@ pub(super) async fn run(
             }
             let outputs: Vec<_> = source.plan.outputs().collect();
             let value = json!({ "stream": name, "job": job, "new": new, "outputs": outputs });
-            output.show(&value, |_| {
+            return output.show(&value, |_| {
                 let state = if new { "runs" } else { "runs already" };
                 format!("stream {name} {state} (job {job}); its outputs: {}", outputs.join(", "))
-            })
+            });
         }
-        EventsCommand::Stop { wait } => stop(&cluster, chosen.await?, wait, output).await,
+        EventsCommand::Publish(arguments) => {
+            return publish_command::run(cluster, named, arguments, output).await;
+        }
+        _ => stream::choose(&cluster, named).await?,
+    };
+    match command {
+        EventsCommand::Start { .. } | EventsCommand::Publish(_) => Ok(()),
+        EventsCommand::Stop { wait } => stop(&cluster, (stream, job), wait, output).await,
         EventsCommand::Resume => {
-            let (stream, job) = chosen.await?;
             change_stream(&*cluster, job, StreamRequest::Resume).await?;
             output.show(&json!({ "stream": stream, "job": job }), |_| {
                 format!("stream {stream} works again")
             })
         }
-        EventsCommand::Publish(arguments) => {
-            publish_command::run(Arc::clone(&cluster), named, arguments, output).await
-        }
         EventsCommand::Tail { output: name, after, no_follow } => {
-            let (_, job) = chosen.await?;
             tail(&cluster, job, &name, after.unwrap_or_default(), no_follow, output).await
         }
         EventsCommand::Status { over } => {
             let over = over.map(Duration::from_secs_f64);
             let over = over.unwrap_or(if output.json { Duration::ZERO } else { COUNTED_FOR });
-            let report = status(&cluster, chosen.await?, over).await?;
+            let report = status(&cluster, (stream, job), over).await?;
             output.show(&report, |report| events_text::status(report, now_ms()))
         }
         EventsCommand::Secret { output: name } => {
-            let (stream, job) = chosen.await?;
             let secret = stream::webhook_secret(&cluster, job, &name).await?;
             let value = json!({ "stream": stream, "output": name, "secret": secret });
             output.show(&value, |_| secret.clone())
         }
         EventsCommand::Reload { schemas } => {
-            let (stream, job) = chosen.await?;
             let files = match schemas {
                 Some(folder) => stream::read_schemas(&folder)?,
                 None => stream::built_in(),
@@ -94,7 +91,6 @@ pub(super) async fn run(
             })
         }
         EventsCommand::Upgrade => {
-            let (stream, job) = chosen.await?;
             let (rules, set) = stream::upgrade(&cluster, job).await?;
             let value = json!({ "stream": stream, "rules": rules, "new_schema_set": set });
             output.show(&value, |_| match set {
@@ -103,7 +99,6 @@ pub(super) async fn run(
             })
         }
         EventsCommand::Metrics { mut wanted, region, date, source, output: name } => {
-            let (_, job) = chosen.await?;
             let more = [("region", region), ("date", date)];
             let more = more.into_iter().filter_map(|(field, text)| Some((field.to_owned(), text?)));
             wanted.extend(more);
@@ -111,48 +106,30 @@ pub(super) async fn run(
             metrics(&cluster, (job, &name), &wanted, output).await
         }
         EventsCommand::Dead { command: None, list } => {
-            dead_letters::list(&cluster, chosen.await?.1, &list, output).await
+            dead_letters::list(&cluster, job, &list, output).await
         }
         EventsCommand::Dead { command: Some(DeadCommand::Show { id }), .. } => {
-            let (_, job) = chosen.await?;
             dead_letters::show(&cluster, job, id, output).await
         }
         EventsCommand::Dead { command: Some(DeadCommand::Replay(list)), .. } => {
-            dead_letters::replay(Arc::clone(&cluster), chosen.await?.1, &list, output).await
+            dead_letters::replay(cluster, job, &list, output).await
         }
         EventsCommand::Dead { command: Some(DeadCommand::Delete { ids, containing }), .. } => {
-            let (_, job) = chosen.await?;
             dead_letters::delete(&cluster, job, LetterFilter { ids, text: containing }, output)
                 .await
         }
-        EventsCommand::Check { counts } => {
-            let (_, job) = chosen.await?;
-            second_count::check(&cluster, job, counts, output).await
-        }
+        EventsCommand::Check { counts } => second_count::check(&cluster, job, counts, output).await,
         EventsCommand::Trace { metric } => {
-            let (_, job) = chosen.await?;
             second_count::trace(&cluster, job, &metric, output).await
         }
-        EventsCommand::Replay { from, to, publisher, from_batch, out } => {
-            let (_, job) = chosen.await?;
-            let wanted = match publisher {
-                Some(name) => Selection::Publisher(name, from_batch),
-                None => Selection::Times(from.unwrap_or(i64::MIN)..to.unwrap_or(i64::MAX)),
-            };
-            second_count::replay(&cluster, job, wanted, out.as_deref(), output).await
+        EventsCommand::Replay(arguments) => {
+            second_count::replay(&cluster, job, arguments, output).await
         }
-        EventsCommand::Audit { out, sql, follow, prune, lag_file, jsonl } => {
-            let (stream, job) = chosen.await?;
-            match jsonl {
-                Some(path) => audit_export::run(&cluster, job, &path, output).await,
-                None => {
-                    let files = (out.as_deref(), sql.as_deref());
-                    let lag_file =
-                        lag_file.as_deref().map(|path| LagFile { path, stream: &stream });
-                    let options = audit_command::Options { follow, prune, lag_file };
-                    audit_command::run(&cluster, job, files, options, output).await
-                }
-            }
+        EventsCommand::Audit(AuditArguments { jsonl: Some(path), .. }) => {
+            audit_export::run(&cluster, job, &path, output).await
+        }
+        EventsCommand::Audit(arguments) => {
+            audit_command::run(&cluster, (&stream, job), arguments, output).await
         }
     }
 }

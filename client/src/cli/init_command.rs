@@ -7,34 +7,17 @@ use serde_json::json;
 use super::args::{GlobalArguments, InitArguments, NewNodeArguments};
 use super::output::{self, Output};
 use crate::Error;
-use crate::init::{Made, NewNode, Options, Renewed, add_node, init, lone_configurations};
+use crate::init::{Made, NewNode, Renewed, add_node, init, lone_configurations};
 
 pub(super) fn run(arguments: InitArguments, output: Output) -> Result<(), Error> {
-    let Some(dir) = arguments.dir else { return Ok(()) };
-    let InitArguments { name: cluster, nodes, mut hosts, data, .. } = arguments;
-    let InitArguments { published, published_http, http_hosts, .. } = arguments;
-    let InitArguments { replicas, min_copies, timing, reviver, allow_chaos, .. } = arguments;
-    let InitArguments { once, node_group, seen_as, .. } = arguments;
-    if hosts.is_empty() {
-        hosts = (1..=nodes).map(|number| format!("node-{number}")).collect();
-    }
-    let options = Options {
-        cluster,
-        hosts,
-        published,
-        published_http,
-        http_hosts,
-        data,
-        replicas,
-        min_copies,
-        timing,
-        reviver,
-        allow_chaos,
-        once,
-        node_group,
+    let InitArguments { dir: Some(dir), mut options, seen_as, .. } = arguments else {
+        return Ok(());
     };
+    if options.hosts.is_empty() {
+        options.hosts = (1..=options.nodes).map(|number| format!("node-{number}")).collect();
+    }
     let made = init(&dir, &options)?;
-    let value = json!({ "dir": dir, "cluster": options.cluster, "nodes": made.nodes });
+    let value = json!({ "dir": dir, "cluster": options.name, "nodes": made.nodes });
     output.show(&value, |_| match &seen_as {
         Some(profile) => next_steps(&made, profile),
         None => format!(

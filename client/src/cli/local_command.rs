@@ -2,14 +2,15 @@
 
 use std::path::Path;
 
+use cortado_protocol::NodeId;
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::args::{LocalCommand, NodeArguments, Reviver};
+use super::args::{LocalCommand, NodeArguments};
 use super::cluster_commands::members_table;
 use super::init_command::tell_of_certificates;
 use super::output::{self, Output};
-use crate::local::{self, Folder, NodeFolder, Options, UpReport};
+use crate::local::{self, Folder, NodeFolder, UpReport};
 use crate::{Cluster, Error};
 
 /// `profile` is the profile that clients use.
@@ -18,24 +19,11 @@ pub(super) async fn run(
     profile: Option<&Path>,
     output: Output,
 ) -> Result<(), Error> {
-    let open = |arguments: &NodeArguments| open(arguments, profile);
+    let node_of =
+        |arguments: &NodeArguments| Folder::open(&arguments.dir.or(profile)?)?.node(arguments.node);
     match command {
-        LocalCommand::Up {
-            dir,
-            nodes,
-            zones,
-            replicas,
-            min_copies,
-            timing,
-            reviver,
-            allow_chaos,
-        } => {
-            let dir = dir.or(profile)?;
-            let revive = reviver == Reviver::Process;
-            let options =
-                Options { nodes, zones, replicas, min_copies, timing, revive, allow_chaos };
-            let report = local::up(&dir, &options).await?;
-            show_up(&report, output).await
+        LocalCommand::Up { dir, options } => {
+            show_up(&local::up(&dir.or(profile)?, &options).await?, output).await
         }
         LocalCommand::Add { dir, count } => {
             show_up(&local::add(&dir.or(profile)?, count).await?, output).await
@@ -56,68 +44,48 @@ pub(super) async fn run(
                 format!("{} stopped{wiped}", count(stopped.len()))
             })
         }
-        LocalCommand::Start(arguments) => {
-            let (folder, node) = open(&arguments)?;
-            let (started, waits) = local::start(&folder, &node).await?;
-            waits.iter().for_each(|why| super::output::warn(why));
-            done(output, &node, if started { "started" } else { "already running" })
+        LocalCommand::Start(NodeArguments { node, dir }) => {
+            let folder = Folder::open(&dir.or(profile)?)?;
+            let (started, waits) = local::start(&folder, &folder.node(node)?).await?;
+            waits.iter().for_each(|why| output::warn(why));
+            done(output, node, if started { "started" } else { "already running" })
         }
         LocalCommand::Stop(arguments) => {
-            let (_, node) = open(&arguments)?;
-            let ended = local::stop(&node)?;
-            done(output, &node, if ended.by_itself { "stopped" } else { "killed" })
+            let by_itself = local::stop(&node_of(&arguments)?)?;
+            done(output, arguments.node, if by_itself { "stopped" } else { "killed" })
         }
         LocalCommand::Kill(arguments) => {
-            let (_, node) = open(&arguments)?;
-            node.kill()?;
-            done(output, &node, "killed")
+            node_of(&arguments)?.kill()?;
+            done(output, arguments.node, "killed")
         }
         LocalCommand::Pause(arguments) => {
-            let (_, node) = open(&arguments)?;
-            node.signal(Signal::STOP)?;
-            done(output, &node, "paused")
+            node_of(&arguments)?.signal(Signal::STOP)?;
+            done(output, arguments.node, "paused")
         }
         LocalCommand::Resume(arguments) => {
-            let (_, node) = open(&arguments)?;
-            node.signal(Signal::CONT)?;
-            done(output, &node, "resumed")
+            node_of(&arguments)?.signal(Signal::CONT)?;
+            done(output, arguments.node, "resumed")
         }
         LocalCommand::WipeDisk(arguments) => {
-            let (_, node) = open(&arguments)?;
-            node.wipe_disk()?;
-            done(output, &node, "wiped")
+            node_of(&arguments)?.wipe_disk()?;
+            done(output, arguments.node, "wiped")
         }
     }
-}
-
-fn open(arguments: &NodeArguments, profile: Option<&Path>) -> Result<(Folder, NodeFolder), Error> {
-    let folder = Folder::open(&arguments.dir.or(profile)?)?;
-    let node = folder.node(arguments.node)?;
-    Ok((folder, node))
 }
 
 async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
-    let (versions, catalog, pg_addrs, tolerance) = match output.json {
-        true => {
-            let (_, versions, catalog, pg_addrs, tolerance) =
-                Cluster::from_folder(&report.folder)?.overview().await?;
-            (versions, catalog, pg_addrs, tolerance)
-        }
-        false => Default::default(),
-    };
-    let value = json!({
-        "dir": report.folder,
-        "started": report.started,
-        "cluster": cortado_report::Cluster::new(&report.view, &versions).with_catalog(catalog).with_pg_addrs(&pg_addrs).with_tolerance(tolerance),
-        "durability": report.durability,
-    });
-    output.show(&value, |_| {
-        format!("{}\n\n{}", members_table(&report.view, None), report.durability.sentence())
-    })?;
+    let UpReport { folder, started, view, durability } = report;
     if !output.json {
-        tell_ways_in(report).await?;
+        output.line(&format!("{}\n\n{}", members_table(view, None), durability.sentence()))?;
+        return tell_ways_in(report).await;
     }
-    Ok(())
+    let (_, versions, catalog, pg_addrs, tolerance) =
+        Cluster::from_folder(folder)?.overview().await?;
+    let cluster = cortado_report::Cluster::new(view, &versions).with_catalog(catalog);
+    let cluster = cluster.with_pg_addrs(&pg_addrs).with_tolerance(tolerance);
+    output.pretty(
+        &json!({ "dir": folder, "started": started, "cluster": cluster, "durability": durability }),
+    )
 }
 
 /// Says how the client, a browser and psql reach the cluster. Standard output stays a table and a sentence.
@@ -150,9 +118,8 @@ async fn tell_ways_in(report: &UpReport) -> Result<(), Error> {
     Ok(())
 }
 
-fn done(output: Output, node: &NodeFolder, what: &str) -> Result<(), Error> {
-    let value = json!({ "node": node.name(), "state": what });
-    output.show(&value, |_| format!("{} {what}", node.name()))
+fn done(output: Output, node: NodeId, what: &str) -> Result<(), Error> {
+    output.show(&json!({ "node": node, "state": what }), |_| format!("{node} {what}"))
 }
 
 fn count(nodes: usize) -> String {

@@ -1,6 +1,5 @@
 //! `cortado events publish`.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -10,7 +9,7 @@ use cortado_session::lock;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::args::{GeneratorArguments, PublishArguments};
+use super::args::PublishArguments;
 use super::output::{self, Output, grouped};
 use super::publish_input::{Origin, convert};
 use crate::generate::events::{Bursts, EventOptions};
@@ -21,14 +20,19 @@ use crate::{Cluster, Error, Observer, Progress, history, stream};
 
 /// The totals of a publisher, for its last line.
 #[derive(Default)]
-pub(super) struct Counts {
-    events: AtomicU64,
-    dead: AtomicU64,
-    known: AtomicU64,
+struct Totals {
+    events: u64,
+    dead: u64,
+    known: u64,
     /// Microseconds from the first sending of each batch to its acknowledgement.
-    took: Mutex<Vec<u32>>,
-    printed: Mutex<Option<Instant>>,
+    took: Vec<u32>,
+    /// When the last line of progress was printed.
+    printed: Option<Instant>,
 }
+
+/// Adds the progress of a publisher up, and prints it now and then.
+#[derive(Default)]
+pub(super) struct Counts(Mutex<Totals>);
 
 /// Number of batches whose times are kept.
 const TIMES: usize = 1 << 20;
@@ -41,41 +45,36 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 
 impl Observer for Counts {
     fn note(&self, progress: Progress<'_>) {
+        let mut totals = lock(&self.0);
         match progress {
             Progress::Durable { rows, rejected, took, .. } => {
-                let mut all = lock(&self.took);
-                if all.len() < TIMES {
-                    all.push(took.as_micros().try_into().unwrap_or(u32::MAX));
+                if totals.took.len() < TIMES {
+                    totals.took.push(took.as_micros().try_into().unwrap_or(u32::MAX));
                 }
-                drop(all);
-                self.events.fetch_add(rows, Ordering::Relaxed);
-                self.dead.fetch_add(rejected, Ordering::Relaxed);
+                totals.events += rows;
+                totals.dead += rejected;
             }
-            Progress::Known { .. } => {
-                self.known.fetch_add(1, Ordering::Relaxed);
-            }
-            Progress::Waiting(reason) => return self.line(&format!("waits: {reason}")),
+            Progress::Known { .. } => totals.known += 1,
+            Progress::Waiting(reason) => return totals.line(&format!("waits: {reason}")),
             _ => return,
         }
-        let events = self.events.load(Ordering::Relaxed);
-        self.line(&format!("{} events on disk", grouped(events)));
+        let events = grouped(totals.events);
+        totals.line(&format!("{events} events on disk"));
     }
 }
 
-impl Counts {
+impl Totals {
     /// The time in milliseconds within which this share of the batches was acknowledged.
-    fn within(&self, share: f64) -> f64 {
-        let mut all = lock(&self.took);
-        all.sort_unstable();
-        let at = (all.len() as f64 * share) as usize;
-        let micros = all.get(at.min(all.len().saturating_sub(1))).copied().unwrap_or_default();
+    fn within(&mut self, share: f64) -> f64 {
+        self.took.sort_unstable();
+        let at = (self.took.len() as f64 * share) as usize;
+        let micros = self.took.get(at).or(self.took.last()).copied().unwrap_or_default();
         f64::from(micros) / 1_000.0
     }
 
-    fn line(&self, text: &str) {
-        let mut printed = lock(&self.printed);
-        if printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
-            *printed = Some(Instant::now());
+    fn line(&mut self, text: &str) {
+        if self.printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
+            self.printed = Some(Instant::now());
             output::note(text);
         }
     }
@@ -106,36 +105,24 @@ pub(super) async fn run(
     arguments: PublishArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let GeneratorArguments {
-        rate,
-        lasts,
-        count,
-        seed,
-        duplicates,
-        invalid,
-        burst_probability,
-        burst_size,
-        regions,
-        strict,
-        dry_run,
-    } = arguments.generator;
+    let generator = arguments.generator;
     let named = arguments.publisher.is_some();
     let disorder_ms = (arguments.out_of_order * 1_000.0) as i64;
     let publisher = arguments.publisher.unwrap_or_else(|| new_name("publisher-"));
-    let count = count.or_else(|| lasts.map(|seconds| (seconds * rate) as u64));
-    let bursts = Bursts { probability: burst_probability, size: burst_size };
+    let count =
+        generator.count.or(generator.lasts.map(|seconds| (seconds * generator.rate) as u64));
     let generated = EventOptions {
-        seed,
+        seed: generator.seed,
         publisher: publisher.clone(),
         start_ms: now_ms(),
-        rate,
-        duplicates,
-        invalid,
+        rate: generator.rate,
+        duplicates: generator.duplicates,
+        invalid: generator.invalid,
         disorder_ms,
-        bursts,
-        regions,
+        bursts: Bursts { probability: generator.burst_probability, size: generator.burst_size },
+        regions: generator.regions,
     };
-    if dry_run {
+    if generator.dry_run {
         return print(&generated, count, output);
     }
     let types = arguments.types.into_iter().flat_map(|types| types.pairs).collect();
@@ -163,7 +150,7 @@ pub(super) async fn run(
         }
         None => None,
     };
-    let expects_invalid = source.is_none() && invalid > 0.0 && !strict;
+    let expects_invalid = source.is_none() && generator.invalid > 0.0 && !generator.strict;
     if !named {
         output::note(&format!("publisher {publisher}"));
     }
@@ -178,35 +165,33 @@ pub(super) async fn run(
         let options = Options { publisher: publisher.clone(), backfill, disorder_ms, source };
         publish(&cluster, job, &options, &counts).await
     };
-    let done = tokio::select! {
-        done = publishing => done,
+    tokio::select! {
+        done = publishing => done?,
         _ = interrupt.recv() => {
             output::note(&format!(
                 "interrupted: publisher {publisher} has not ended. To go on, use the same command with \
                  --publisher {publisher}"
             ));
-            Err(Error::Detached(job))
+            return Err(Error::Detached(job));
         }
-    };
-    done?;
-    let valid = counts.events.load(Ordering::Relaxed) - counts.dead.load(Ordering::Relaxed);
+    }
+    let totals = std::mem::take(&mut *lock(&counts.0));
+    let Totals { events, dead, known, .. } = totals;
     let late = match plan.retention_ms() {
         None => Ok(TooLate::default()),
         Some(_) => tokio::select! {
-            late = run.too_late(valid) => late,
+            late = run.too_late(events - dead) => late,
             _ = interrupt.recv() => Err(Error::Interrupted),
         },
     };
     let too_late = late.as_ref().ok().map(|late| late.events + late.earlier);
-    report(&publisher, &counts, &run, late, output).await?;
-    let sent = counts.dead.load(Ordering::Relaxed);
-    let invalid = match counts.known.load(Ordering::Relaxed) {
+    report(&publisher, totals, &run, late, output).await?;
+    let invalid = match known {
         _ if expects_invalid => 0,
-        0 => sent,
-        _ => sent.max(run.invalid().await?),
+        0 => dead,
+        _ => dead.max(run.invalid().await?),
     };
-    let (events, rejected) =
-        (counts.events.load(Ordering::Relaxed), converted.map_or(0, |events| events.rejected));
+    let rejected = converted.map_or(0, |events| events.rejected);
     Losses { events, invalid, too_late, rejected }.check(arguments.max_rejects)
 }
 
@@ -247,13 +232,12 @@ impl Losses {
 /// Says what became of the events. `late` has the reason if the late ones are not known.
 async fn report(
     publisher: &str,
-    counts: &Counts,
+    mut totals: Totals,
     run: &Run<'_>,
     late: Result<TooLate, Error>,
     output: Output,
 ) -> Result<(), Error> {
-    let [events, dead, known] =
-        [&counts.events, &counts.dead, &counts.known].map(|count| count.load(Ordering::Relaxed));
+    let Totals { events, dead, known, .. } = totals;
     let TooLate { events: too_late, earlier } = late.as_ref().copied().unwrap_or_default();
     let dead_count = dead + too_late;
     let letters = run.letters(dead_count).await;
@@ -281,7 +265,7 @@ async fn report(
         "publisher": publisher, "events": events, "dead": dead, "batches_known": known,
         "accepted": if_known(events - dead_count), "dead_count": if_known(dead_count),
         "too_late": if_known(too_late), "dead_letters": letters,
-        "acknowledged_ms": { "p50": counts.within(0.5), "p99": counts.within(0.99) },
+        "acknowledged_ms": { "p50": totals.within(0.5), "p99": totals.within(0.99) },
     });
     output.show(&value, |_| {
         let mut text = format!(

@@ -1,13 +1,12 @@
 //! `cortado run` and `resume`.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use cortado_dataset::Depth;
-use cortado_engine::MaxRejects;
-use cortado_engine::Plan;
 use cortado_engine::sql::SqlState;
+use cortado_engine::{MaxRejects, Plan};
 use cortado_protocol::job::{JobSpec, TableFiles};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::{JobId, Rules};
@@ -21,14 +20,13 @@ use super::progress_bar::ProgressBar;
 use super::read_options::{ReadOption, overrule};
 use super::rejects;
 use super::results::finish;
-use super::signals;
-use super::signals::Signals;
+use super::signals::{self, Signals};
 use super::spool::Spool;
 use super::sql_progress::SqlProgress;
 use crate::dataset::Sniffed;
 use crate::job::{self, PlanSource};
 use crate::sql::connect;
-use crate::{Cluster, Error, Observer, Progress, dataset, files};
+use crate::{Cluster, Error, dataset, files};
 
 /// The arguments for the steps after the submission.
 struct Rest {
@@ -37,7 +35,9 @@ struct Rest {
     detach: bool,
     max_rejects: Option<MaxRejects>,
     /// Whether the job is done, so that its input is not needed any more.
-    done: AtomicBool,
+    done: Cell<bool>,
+    /// Whether the cluster is known to have the job.
+    submitted: Cell<bool>,
 }
 
 /// What `run` submits.
@@ -51,6 +51,10 @@ struct Work<'a> {
 }
 
 impl Rest {
+    fn new(data: PathBuf, to: Destination, detach: bool, max_rejects: Option<MaxRejects>) -> Self {
+        Self { data, to, detach, max_rejects, done: false.into(), submitted: false.into() }
+    }
+
     /// Prints the job's id, which is the first line of standard output unless that is a report.
     fn announce(&self, job: JobId, output: Output) -> Result<(), Error> {
         if output.json {
@@ -86,15 +90,13 @@ async fn attempt(
     let RunArguments { plan, data, out, read, types, job, detach, reports, rejects } = arguments;
     let id = job.unwrap_or_else(job::new_job_id);
     let (to, max_rejects) = (Destination::new(out, reports, output), rejects.max_rejects);
-    let mut rest = Rest { data, to, detach, max_rejects, done: AtomicBool::new(false) };
+    let mut rest = Rest::new(data, to, detach, max_rejects);
     // Finds every mistake in plan, data and output folder before anything is sent.
     let typed = types.iter().map(|types| format!(" --types {}", quoted(types.text.as_ref())));
     let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
     let mut staged = None;
-    let (source, tables) = if Path::new(&plan)
-        .extension()
-        .is_some_and(|extension| extension.eq_ignore_ascii_case("sql"))
-    {
+    let extension = Path::new(&plan).extension().unwrap_or_default();
+    let (source, tables) = if extension.eq_ignore_ascii_case("sql") {
         let Planned { prepared, tables, root, staging } =
             plan_sql(&cluster, &plan, &rest.data, (read, types, max_rejects), (depth, job)).await?;
         (rest.data, staged) = (root, staging);
@@ -112,13 +114,12 @@ async fn attempt(
         rest.data = filled.path().to_owned();
         spool = Some(filled);
     }
-    let submitted = AtomicBool::new(false);
     let work = Work { name: &plan, options, source, tables };
-    let result = submit(&cluster, (id, job), work, (&rest, &submitted), output).await;
+    let result = submit(&cluster, (id, job), work, &rest, output).await;
     if let (Some(staging), Err(Error::Unreachable(_) | Error::Detached(_))) = (&staged, &result) {
         staging.keep();
     }
-    settle(spool, &rest, result, submitted.into_inner())
+    settle(spool, &rest, result)
 }
 
 /// Plans one job for the `COPY` statements of a file.
@@ -179,18 +180,13 @@ async fn receive(job: JobId, plan: &Plan) -> Result<Spool, Error> {
 }
 
 /// Deletes what arrived at standard input, unless it is still needed.
-fn settle(
-    spool: Option<Spool>,
-    rest: &Rest,
-    result: Result<(), Error>,
-    submitted: bool,
-) -> Result<(), Error> {
+fn settle(spool: Option<Spool>, rest: &Rest, result: Result<(), Error>) -> Result<(), Error> {
     let Some(spool) = spool else { return result };
     match &result {
         Ok(()) | Err(Error::Ended(_)) => spool.remove(),
         // The command that continues it is printed.
         Err(Error::Detached(_) | Error::Unreachable(_)) => {}
-        Err(_) if !submitted || rest.done.load(Ordering::Relaxed) => spool.remove(),
+        Err(_) if !rest.submitted.get() || rest.done.get() => spool.remove(),
         Err(_) => output::note(&format!("the job's input stays in {}", spool.path().display())),
     }
     result
@@ -201,7 +197,7 @@ async fn submit(
     cluster: &Arc<Cluster>,
     (id, job): (JobId, Option<JobId>),
     work: Work<'_>,
-    (rest, submitted): (&Rest, &AtomicBool),
+    rest: &Rest,
     output: Output,
 ) -> Result<(), Error> {
     // Mistakes in the files show without a cluster. A job that exists has its own rules, and has looked at them.
@@ -210,9 +206,9 @@ async fn submit(
         Some(job) => existing(cluster, job).await?,
         None => None,
     };
-    submitted.store(exists.is_some(), Ordering::Relaxed);
+    rest.submitted.set(exists.is_some());
     let again = || {
-        if submitted.load(Ordering::Relaxed) {
+        if rest.submitted.get() {
             format!("resume {id}")
         } else {
             // The job may or may not have been submitted; this command works in both cases.
@@ -235,7 +231,7 @@ async fn submit(
                 job::submit(cluster, id, &source, tables).await?
             }
         };
-        submitted.store(true, Ordering::Relaxed);
+        rest.submitted.set(true);
         go_on(cluster, Arc::new(spec), rest, output).await
     })
     .await
@@ -267,9 +263,9 @@ pub(super) async fn resume(
     output: Output,
 ) -> Result<(), Error> {
     let ResumeArguments { job, data, out, detach, reports, rejects } = arguments;
-    let (to, max_rejects) = (Destination::new(out, reports, output), rejects.max_rejects);
-    to.out.as_deref().map_or(Ok(()), files::check_folder)?;
-    let rest = Rest { data, to, detach, max_rejects, done: AtomicBool::new(false) };
+    let rest = Rest::new(data, Destination::new(out, reports, output), detach, rejects.max_rejects);
+    rest.to.out.as_deref().map_or(Ok(()), files::check_folder)?;
+    rest.submitted.set(true);
     if Spool::is_meant(&rest.data) {
         return Err(Error::bad_input(
             "standard input can't be read a second time: name the folder that the interrupted command \
@@ -294,7 +290,7 @@ pub(super) async fn resume(
         go_on(&cluster, Arc::new(spec), &rest, output).await
     });
     let resumed = resumed.await;
-    settle(Spool::of(job, &rest.data), &rest, resumed, true)
+    settle(Spool::of(job, &rest.data), &rest, resumed)
 }
 
 /// Uploads missing batches, waits, and fetches the result.
@@ -305,7 +301,6 @@ async fn go_on(
     output: Output,
 ) -> Result<(), Error> {
     let progress = ProgressBar::new();
-    progress.note(Progress::Job(spec.job));
     let status = job::status(cluster.as_ref(), spec.job, std::time::Duration::ZERO).await?;
     if let Some(error) = Error::of_job(&status) {
         return Err(error);
@@ -334,7 +329,7 @@ async fn go_on(
     }
     let status = job::wait(cluster, &spec, &rest.data, &progress).await?;
     progress.finish();
-    rest.done.store(true, Ordering::Relaxed);
+    rest.done.set(true);
     if spec.job.is_writer() {
         let mut session = connect(Arc::clone(cluster), Options::default());
         session.preferences.max_rejects = rest.max_rejects.unwrap_or_default();

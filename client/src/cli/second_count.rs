@@ -9,13 +9,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cortado_protocol::JobId;
-use cortado_protocol::stream::StreamStatus;
-use cortado_protocol::stream::{Publisher, StallCause, StoredEvent};
-use cortado_stream::Cut;
-use cortado_stream::{Comparison, Difference, Recount, Recounted, time_text};
+use cortado_protocol::stream::{EventCounts, Publisher, StallCause, StoredEvent, StreamStatus};
+use cortado_stream::{Comparison, Cut, Difference, Recount, Recounted, time_text};
 use serde_json::{Map, Value, json};
 
 use self::views::{Source, Totals};
+use super::args::ReplayArguments;
 use super::output::{self, Output, grouped};
 use crate::history::{Published, Stood};
 use crate::{Cluster, Error, history, stream};
@@ -70,7 +69,11 @@ pub(super) async fn check(
     output: Output,
 ) -> Result<(), Error> {
     let status = stream::status(cluster.as_ref(), job).await?;
-    let mut wrong = wrong_counts(&status);
+    let EventCounts { received, counted, duplicates, dead, open, retired } = status.events;
+    let (found, mut wrong) = (counted + duplicates + dead + retired + open, Vec::new());
+    if received != found {
+        wrong.push(format!("{received} events were received, {found} are found"));
+    }
     let dispute = status.stall.as_ref().filter(|stall| stall.cause == StallCause::Disputed);
     wrong.extend(dispute.map(|dispute| dispute.why.clone()));
     let mut value = json!(status.events);
@@ -127,14 +130,6 @@ pub(super) async fn check(
     value["ok"] = wrong.is_empty().into();
     output.show(&value, |_| text)?;
     verdict(&wrong)
-}
-
-fn wrong_counts(status: &StreamStatus) -> Vec<String> {
-    let events = status.events;
-    let sum = events.counted + events.duplicates + events.dead + events.retired + events.open;
-    let wrong = (events.received != sum)
-        .then(|| format!("{} events were received, {} are found", events.received, sum));
-    wrong.into_iter().collect()
 }
 
 fn counts_text(status: &StreamStatus) -> String {
@@ -219,37 +214,26 @@ pub(super) async fn trace(
     output.bytes(text.as_bytes())
 }
 
-/// The windows that are counted a second time.
-pub(super) enum Selection {
-    /// Those that start within these times.
-    Times(Range<i64>),
-    /// Those that contain events of a publisher, from a batch on.
-    Publisher(String, u64),
-}
-
 /// Counts windows a second time.
 pub(super) async fn replay(
     cluster: &Arc<Cluster>,
     job: JobId,
-    wanted: Selection,
-    out: Option<&Path>,
+    ReplayArguments { from, to, publisher, from_batch, out }: ReplayArguments,
     output: Output,
 ) -> Result<(), Error> {
     let plan = history::plan(cluster, job).await?;
     let source = Source { cluster, job, plan: &plan };
-    let range = match wanted {
-        Selection::Times(range) => range,
-        Selection::Publisher(name, from) => {
+    let range = match publisher {
+        None => from.unwrap_or(i64::MIN)..to.unwrap_or(i64::MAX),
+        Some(name) => {
             // The times of the newest generation.
             let (mut newest, mut times) = (None, (i64::MAX, i64::MIN));
             let mut add = |publisher: &Publisher, events: Vec<StoredEvent>, _| {
                 if newest < Some(publisher.generation) {
                     (newest, times) = (Some(publisher.generation), (i64::MAX, i64::MIN));
                 }
-                for event in events
-                    .iter()
-                    .filter(|event| event.batch >= from && newest == Some(publisher.generation))
-                {
+                let is_newest = newest == Some(publisher.generation);
+                for event in events.iter().filter(|event| is_newest && event.batch >= from_batch) {
                     times = (times.0.min(event.at_ms), times.1.max(event.at_ms));
                 }
                 Ok(())
@@ -265,7 +249,8 @@ pub(super) async fn replay(
                 )));
             }
             if times.0 > times.1 {
-                let message = format!("publisher '{name}' has no event in batch {from} or later");
+                let message =
+                    format!("publisher '{name}' has no event in batch {from_batch} or later");
                 return Err(Error::not_found(message));
             }
             plan.span_of(times.0, times.1)
@@ -276,7 +261,7 @@ pub(super) async fn replay(
     let (mut value, text, differences) = if plan.has_columns() {
         let compared = source.compare(Some(range.clone()), out.is_some()).await?;
         tell_gone(&compared.totals.stood);
-        out.map_or(Ok(()), |path| write_rows(path, compared.rows.iter()))?;
+        out.map_or(Ok(()), |path| write_rows(&path, compared.rows.iter()))?;
         (json!({ "views": compared.json() }), compared.text(), compared.differences())
     } else {
         let SecondCount { count, published, stood } =
@@ -286,7 +271,7 @@ pub(super) async fn replay(
             row.insert("output".into(), output.into());
             Value::Object(row)
         };
-        out.map_or(Ok(()), |path| write_rows(path, count.rows().map(named)))?;
+        out.map_or(Ok(()), |path| write_rows(&path, count.rows().map(named)))?;
         let compared = count.compare(&published.rows);
         let mut text = compared_text(&compared);
         let Comparison { windows, metrics, counted, open, differences } = compared;

@@ -18,7 +18,7 @@ use cortado_session::{Options, Script};
 use serde_json::json;
 
 use self::printer::Printer;
-use self::prompt::{Input, Prompt};
+use self::prompt::Prompt;
 use self::shortcuts::statement_for;
 use super::args::SqlArguments;
 use super::confirm;
@@ -35,19 +35,7 @@ pub(super) async fn run(
     asks: bool,
 ) -> Result<(), Error> {
     let printer = Printer::new(&arguments, output)?;
-    let SqlArguments {
-        statements,
-        file,
-        data,
-        types,
-        read,
-        max_rejects,
-        detach,
-        no_keep,
-        idempotency_key,
-        dialect,
-        ..
-    } = arguments;
+    let SqlArguments { statements, file, data, detach, idempotency_key, .. } = arguments;
     if !data.is_dir() {
         let message =
             format!("--data {}: expected the folder that holds the files", data.display());
@@ -73,8 +61,8 @@ pub(super) async fn run(
     }
     let options = Options {
         data: data.clone(),
-        types: types.into_iter().flat_map(|types| types.pairs).collect(),
-        read: read.into_iter().map(Into::into).collect(),
+        types: arguments.types.into_iter().flat_map(|types| types.pairs).collect(),
+        read: arguments.read.into_iter().map(Into::into).collect(),
         detach,
         ..Options::default()
     };
@@ -84,10 +72,10 @@ pub(super) async fn run(
     }
     let (mut session, is_open_ended) = (Backend::new(cluster, options), script.is_none());
     *session.preferences() = Preferences {
-        max_rejects,
-        keeps_nothing: no_keep,
+        max_rejects: arguments.max_rejects,
+        keeps_nothing: arguments.no_keep,
         is_open_ended,
-        dialect,
+        dialect: arguments.dialect,
         idempotency_key,
     };
     let signals = Signals::catch()?;
@@ -220,14 +208,11 @@ impl Command {
         }
         output::note("End statements with ';'. Tab completes, Ctrl-C cancels, Ctrl-D leaves.");
         loop {
-            let text = match prompt.read(&mut self.signals).await? {
-                Input::Statements(text) => text,
-                Input::End => {
-                    if self.session.is_in_transaction() {
-                        output::warn("the transaction has had no COMMIT, and is rolled back");
-                    }
-                    return Ok(());
+            let Some(text) = prompt.read(&mut self.signals).await? else {
+                if self.session.is_in_transaction() {
+                    output::warn("the transaction has had no COMMIT, and is rolled back");
                 }
+                return Ok(());
             };
             let ran = match Script::parse(&text) {
                 Ok(script) => self.run(&script).await,

@@ -2,7 +2,7 @@
 //! of registration, and small reference tables.
 
 mod calendar;
-mod files;
+mod options;
 mod reference;
 mod sales;
 mod users;
@@ -10,11 +10,11 @@ mod users;
 use std::fs;
 use std::path::Path;
 
-pub(crate) use calendar::Month;
 use cortado_session::lock;
-pub(crate) use files::{CoffeeOptions, WrittenFile};
-use files::{at, path_of};
 
+use self::calendar::Month;
+pub(crate) use self::options::CoffeeOptions;
+use super::WrittenFile;
 use crate::Error;
 
 /// Folders of the dataset.

@@ -2,104 +2,105 @@
 //! buffer.
 
 use std::fs::File;
-use std::io::{self, Write};
-use std::path::Path;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use crate::Error;
 
 /// Bytes that are collected before they are written to the file.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// A CSV file being written. Each `put_*` appends a field's text without separator; [`Self::comma`]
-/// and [`Self::end_row`] separate them.
+/// A written file.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct WrittenFile {
+    /// Path below the dataset's directory.
+    pub(crate) name: String,
+    /// Data rows.
+    pub(crate) rows: u64,
+    /// Length in bytes.
+    pub(crate) bytes: u64,
+}
+
+/// A CSV file being written. Each field is appended with a comma, and the end of a row replaces the last one.
 pub(crate) struct CsvWriter {
     file: File,
+    path: PathBuf,
     buffer: Vec<u8>,
-    written: u64,
+    written: WrittenFile,
 }
 
 impl CsvWriter {
-    /// Creates or truncates the file and writes the header line.
-    ///
-    /// # Errors
-    /// If the file can't be created.
-    pub(crate) fn create(path: &Path, header: &str) -> io::Result<Self> {
-        let file = File::create(path)?;
-        let mut writer = Self { file, buffer: Vec::with_capacity(BUFFER_BYTES + 4096), written: 0 };
-        writer.buffer.extend_from_slice(header.as_bytes());
-        writer.buffer.push(b'\n');
-        Ok(writer)
+    /// Creates or truncates the file with this name below `out`, and writes the header line.
+    pub(crate) fn create(out: &Path, name: String, header: &str) -> Result<Self, Error> {
+        let path = out.join(&name);
+        let file = File::create(&path).map_err(|source| Error::io("write", &path, source))?;
+        let mut buffer = Vec::with_capacity(BUFFER_BYTES + 4096);
+        buffer.extend(header.bytes().chain(*b"\n"));
+        Ok(Self { file, path, buffer, written: WrittenFile { name, rows: 0, bytes: 0 } })
     }
 
-    /// Appends text as it is.
-    pub(crate) fn put(&mut self, text: &str) {
-        self.buffer.extend_from_slice(text.as_bytes());
+    /// Appends a field as it is.
+    pub(crate) fn put(&mut self, field: &[u8]) {
+        self.buffer.extend_from_slice(field);
+        self.buffer.push(b',');
     }
 
     /// Appends a number.
-    pub(crate) fn put_number(&mut self, mut number: u64) {
-        let mut digits = [0u8; 20];
-        let mut at = digits.len();
-        loop {
-            at -= 1;
-            digits[at] = b'0' + (number % 10) as u8;
-            number /= 10;
-            if number == 0 {
-                break;
-            }
-        }
-        self.buffer.extend_from_slice(&digits[at..]);
+    pub(crate) fn put_number(&mut self, number: u64) {
+        self.put(itoa::Buffer::new().format(number).as_bytes());
     }
 
     /// Appends a number of cents as an amount with one decimal place, or two if necessary.
     pub(crate) fn put_amount(&mut self, cents: u64) {
-        self.put_number(cents / 100);
-        let (tenths, rest) = (cents / 10 % 10, cents % 10);
-        self.buffer.extend_from_slice(&[b'.', b'0' + tenths as u8]);
-        if rest != 0 {
-            self.buffer.push(b'0' + rest as u8);
+        self.buffer.extend_from_slice(itoa::Buffer::new().format(cents / 100).as_bytes());
+        match two_digits(cents) {
+            [tenths, b'0'] => self.put(&[b'.', tenths]),
+            [tenths, rest] => self.put(&[b'.', tenths, rest]),
         }
     }
 
     /// Appends 128 bits in the form of a random UUID (RFC 9562 §5.4).
     pub(crate) fn put_uuid(&mut self, high: u64, low: u64) {
         let uuid = super::uuids::uuid_of(high, low).hyphenated();
-        self.buffer.extend_from_slice(uuid.encode_lower(&mut [0; 36]).as_bytes());
+        self.put(uuid.encode_lower(&mut [0; 36]).as_bytes());
     }
 
-    /// Appends a number below 100 with two digits.
-    pub(crate) fn put_two_digits(&mut self, number: u64) {
-        self.buffer
-            .extend_from_slice(&[b'0' + (number / 10 % 10) as u8, b'0' + (number % 10) as u8]);
-    }
-
-    /// Ends a field.
-    pub(crate) fn comma(&mut self) {
+    /// Appends a year, and further parts of a time: each with two digits, behind its separator.
+    pub(crate) fn put_time<const N: usize>(&mut self, year: u16, parts: [(u8, u64); N]) {
+        self.buffer.extend_from_slice(itoa::Buffer::new().format(year).as_bytes());
+        for (separator, number) in parts {
+            let [tens, ones] = two_digits(number);
+            self.buffer.extend_from_slice(&[separator, tens, ones]);
+        }
         self.buffer.push(b',');
     }
 
-    /// Ends a row.
-    ///
-    /// # Errors
-    /// If the file can't be written.
-    pub(crate) fn end_row(&mut self) -> io::Result<()> {
+    /// Ends a row that has a field.
+    pub(crate) fn end_row(&mut self) -> Result<(), Error> {
+        self.buffer.pop();
         self.buffer.push(b'\n');
+        self.written.rows += 1;
         if self.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
-    /// Writes what is left and returns the file's length in bytes.
-    ///
-    /// # Errors
-    /// If the file can't be written.
-    pub(crate) fn finish(mut self) -> io::Result<u64> {
+    /// Writes what is left.
+    pub(crate) fn finish(mut self) -> Result<WrittenFile, Error> {
         self.flush()?;
         Ok(self.written)
     }
 
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.write_all(&self.buffer)?;
-        self.written += self.buffer.len() as u64;
+    fn flush(&mut self) -> Result<(), Error> {
+        let written = self.file.write_all(&self.buffer);
+        written.map_err(|source| Error::io("write", &self.path, source))?;
+        self.written.bytes += self.buffer.len() as u64;
         self.buffer.clear();
         Ok(())
     }
+}
+
+/// The last two digits of a number.
+fn two_digits(number: u64) -> [u8; 2] {
+    [b'0' + (number / 10 % 10) as u8, b'0' + (number % 10) as u8]
 }
 
 #[cfg(test)]
@@ -110,16 +111,13 @@ mod tests {
     fn fields_look_as_in_real_exports() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.csv");
-        let mut writer = CsvWriter::create(&path, "a,b,c,d").unwrap();
+        let mut writer = CsvWriter::create(folder.path(), "x.csv".into(), "a,b,c,d").unwrap();
         writer.put_number(1_038_745);
-        writer.comma();
         writer.put_amount(2_850);
-        writer.comma();
         writer.put_amount(1_275);
-        writer.comma();
         writer.put_uuid(u64::MAX, 0);
         writer.end_row().unwrap();
-        let bytes = writer.finish().unwrap();
+        let bytes = writer.finish().unwrap().bytes;
         let text = std::fs::read_to_string(&path).unwrap();
         assert_eq!(text, "a,b,c,d\n1038745,28.5,12.75,ffffffff-ffff-4fff-8000-000000000000\n");
         assert_eq!(bytes, text.len() as u64);

@@ -62,12 +62,11 @@ pub(super) fn stop_all(nodes: &[NodeFolder], limit: Duration) -> Result<Vec<Ende
 }
 
 /// Makes a node hand its data over and leave (SIGTERM), and waits for its end. It stays down until
-/// the operator starts it.
+/// the operator starts it. Returns whether it ended without being killed.
 ///
 /// # Errors
 /// [`Error::BadInput`] if it does not run.
-pub(crate) fn stop(node: &NodeFolder) -> Result<Ended, Error> {
+pub(crate) fn stop(node: &NodeFolder) -> Result<bool, Error> {
     node.retire()?;
-    let by_itself = node.end(Signal::TERM, DRAIN_LIMIT)?;
-    Ok(Ended { node: node.name(), by_itself })
+    node.end(Signal::TERM, DRAIN_LIMIT)
 }

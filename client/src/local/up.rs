@@ -14,6 +14,7 @@ use super::folder::Settings;
 use super::grow::{ZONES, grow, seed};
 use super::{Durability, Folder, NodeFolder};
 use crate::authorities::Authorities;
+use crate::up_options::{Reviver, UpOptions};
 use crate::{Cluster, Error, Timing};
 
 /// How long nodes may take to start, and how much longer for each of them: they share this machine's cores.
@@ -27,25 +28,6 @@ const LOG_LINES: usize = 5;
 
 /// Number of nodes of a new cluster.
 const DEFAULT_NODES: u16 = 5;
-
-/// The options of a new cluster.
-#[derive(Clone, Debug)]
-pub(crate) struct Options {
-    /// Number of nodes. An existing cluster is started only if it has the number that is given.
-    pub(crate) nodes: Option<u16>,
-    /// The nodes take so many zones in turn: `a`, `b` and so on.
-    pub(crate) zones: Option<u8>,
-    /// Copies aimed at.
-    pub(crate) replicas: u8,
-    /// Copies needed before an acknowledgement.
-    pub(crate) min_copies: u8,
-    /// Timing of the failure detector.
-    pub(crate) timing: Timing,
-    /// Whether nodes start peers that have died.
-    pub(crate) revive: bool,
-    /// Whether clients may disturb the nodes (`cortado chaos`).
-    pub(crate) allow_chaos: bool,
-}
 
 /// The outcome of a start.
 #[derive(Clone, Debug)]
@@ -66,7 +48,7 @@ pub(crate) struct UpReport {
 /// # Errors
 /// [`Error::BadInput`] for options that make no sense or that the cluster does not have, or an unsuitable folder;
 /// [`Error::Unreachable`] with the end of the nodes' logs if they do not see each other in time.
-pub(crate) async fn up(path: &Path, options: &Options) -> Result<UpReport, Error> {
+pub(crate) async fn up(path: &Path, options: &UpOptions) -> Result<UpReport, Error> {
     let zones = options.zones;
     if let Some(zones) = zones.filter(|zones| !(1..=ZONES.count()).contains(&usize::from(*zones))) {
         return Err(Error::bad_input(format!("--zones {zones}: expected 1 to {}", ZONES.count())));
@@ -83,7 +65,7 @@ pub(crate) async fn up(path: &Path, options: &Options) -> Result<UpReport, Error
             expected_nodes: nodes,
             zones,
             timing: options.timing,
-            reviver: if options.revive { "process" } else { "none" }.into(),
+            reviver: if options.reviver == Reviver::Process { "process" } else { "none" }.into(),
             allow_chaos: options.allow_chaos,
         };
         Folder::create(path, wanted)?
@@ -169,8 +151,8 @@ fn time_for(nodes: usize) -> Duration {
     UP_TIME.0 + UP_TIME.1 * nodes as u32
 }
 
-fn check(nodes: u16, options: &Options) -> Result<(), Error> {
-    let Options { replicas, min_copies, .. } = *options;
+fn check(nodes: u16, options: &UpOptions) -> Result<(), Error> {
+    let UpOptions { replicas, min_copies, .. } = *options;
     if nodes == 0 || usize::from(nodes) > limits::MEMBERS {
         return Err(Error::bad_input(format!(
             "--nodes {nodes}: expected 1 to {}",

@@ -51,42 +51,24 @@ pub(in crate::cli) enum ChaosCommand {
     },
     /// Delay what nodes send to other nodes
     Delay {
-        /// The nodes
-        #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
-        nodes: Vec<NodeId>,
         /// The delay in milliseconds
         #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..=LONGEST_DELAY_MS.into()))]
         ms: u32,
         #[command(flatten)]
-        lasts: Lasts,
+        on: OnNodes,
     },
     /// Drop some of what nodes send to other nodes
     Loss {
-        /// The nodes
-        #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
-        nodes: Vec<NodeId>,
         /// The share of dropped packets, in percent
         #[arg(long, value_parser = clap::value_parser!(u8).range(1..=100))]
         percent: u8,
         #[command(flatten)]
-        lasts: Lasts,
+        on: OnNodes,
     },
     /// Make nodes' disks appear full
-    DiskFull {
-        /// The nodes
-        #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
-        nodes: Vec<NodeId>,
-        #[command(flatten)]
-        lasts: Lasts,
-    },
+    DiskFull(OnNodes),
     /// Make nodes' disks hang: no write and no sync returns
-    DiskHang {
-        /// The nodes
-        #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
-        nodes: Vec<NodeId>,
-        #[command(flatten)]
-        lasts: Lasts,
-    },
+    DiskHang(OnNodes),
     /// Cut the data connections between a node and the others, while its membership continues
     DataCut {
         /// The node
@@ -98,13 +80,7 @@ pub(in crate::cli) enum ChaosCommand {
         lasts: Lasts,
     },
     /// Block nodes' event loops, while their membership continues
-    LoopStall {
-        /// The nodes
-        #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
-        nodes: Vec<NodeId>,
-        #[command(flatten)]
-        lasts: Lasts,
-    },
+    LoopStall(OnNodes),
     /// End all lasting faults
     Heal {
         /// Of these nodes; of all if none is given
@@ -123,6 +99,16 @@ pub(in crate::cli) enum ChaosCommand {
         #[arg(long, value_enum, value_delimiter = ',')]
         only: Vec<Kind>,
     },
+}
+
+/// Which nodes, and for how long.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct OnNodes {
+    /// The nodes
+    #[arg(required = true, value_name = "NODE,NODE…", value_delimiter = ',')]
+    pub(in crate::cli) nodes: Vec<NodeId>,
+    #[command(flatten)]
+    pub(in crate::cli) lasts: Lasts,
 }
 
 /// For how long.

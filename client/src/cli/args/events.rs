@@ -155,50 +155,58 @@ Examples:
   cortado events audit --out audit.db
   cortado events audit --out audit.db --follow --prune
   cortado events audit --sql \"SELECT region, count(*) FROM events_in WHERE contribution_type = 'counted' GROUP BY region\"")]
-    Audit {
-        /// The file
-        #[arg(long, value_name = "FILE", required_unless_present_any = ["sql", "jsonl"])]
-        out: Option<PathBuf>,
-        /// Query the file after it was written; without --out, a temporary one
-        #[arg(long, value_name = "SELECT", conflicts_with = "follow")]
-        sql: Option<String>,
-        /// Go on while the stream lives
-        #[arg(long)]
-        follow: bool,
-        /// Drop from the file what the stream has retired, so that the plan's retention limits it, too
-        #[arg(long, requires = "out")]
-        prune: bool,
-        /// Keep how many events the file is behind in this one, for Prometheus (textfile collector)
-        #[arg(long, value_name = "FILE.prom", requires = "follow")]
-        lag_file: Option<PathBuf>,
-        /// Write the valid events to this file instead, one JSON object a line, each with its
-        /// `contribution_type`
-        #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow", "prune"])]
-        jsonl: Option<PathBuf>,
-    },
+    Audit(AuditArguments),
     /// Count windows a second time, from the events as they are kept, and print what differs from what was
     /// published (exit code 4 if anything does)
     #[command(after_help = "\
 Examples:
   cortado events replay --from 2026-11-30T12:00:00Z --to 2026-11-30T13:00:00Z
   cortado events replay --publisher north --from-batch 100 --out windows.ndjson")]
-    Replay {
-        /// Windows that start at this time or later (RFC 3339)
-        #[arg(long, value_name = "TIME", value_parser = time, required_unless_present = "publisher")]
-        from: Option<i64>,
-        /// Windows that start before this time
-        #[arg(long, value_name = "TIME", value_parser = time)]
-        to: Option<i64>,
-        /// Windows that events of this publisher lie in
-        #[arg(long, value_name = "NAME", value_parser = name, conflicts_with_all = ["from", "to"])]
-        publisher: Option<String>,
-        /// The first batch of the publisher's newest generation to look at
-        #[arg(long, value_name = "N", default_value_t = 0, requires = "publisher")]
-        from_batch: u64,
-        /// Write the windows of the second count to this file, one JSON object a line
-        #[arg(long, value_name = "FILE")]
-        out: Option<PathBuf>,
-    },
+    Replay(ReplayArguments),
+}
+
+/// Arguments of `events audit`.
+#[derive(Debug, Args)]
+pub(crate) struct AuditArguments {
+    /// The file
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["sql", "jsonl"])]
+    pub(crate) out: Option<PathBuf>,
+    /// Query the file after it was written; without --out, a temporary one
+    #[arg(long, value_name = "SELECT", conflicts_with = "follow")]
+    pub(crate) sql: Option<String>,
+    /// Go on while the stream lives
+    #[arg(long)]
+    pub(crate) follow: bool,
+    /// Drop from the file what the stream has retired, so that the plan's retention limits it, too
+    #[arg(long, requires = "out")]
+    pub(crate) prune: bool,
+    /// Keep how many events the file is behind in this one, for Prometheus (textfile collector)
+    #[arg(long, value_name = "FILE.prom", requires = "follow")]
+    pub(crate) lag_file: Option<PathBuf>,
+    /// Write the valid events to this file instead, one JSON object a line, each with its
+    /// `contribution_type`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "sql", "follow", "prune"])]
+    pub(crate) jsonl: Option<PathBuf>,
+}
+
+/// Arguments of `events replay`.
+#[derive(Debug, Args)]
+pub(crate) struct ReplayArguments {
+    /// Windows that start at this time or later (RFC 3339)
+    #[arg(long, value_name = "TIME", value_parser = time, required_unless_present = "publisher")]
+    pub(crate) from: Option<i64>,
+    /// Windows that start before this time
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) to: Option<i64>,
+    /// Windows that events of this publisher lie in
+    #[arg(long, value_name = "NAME", value_parser = name, conflicts_with_all = ["from", "to"])]
+    pub(crate) publisher: Option<String>,
+    /// The first batch of the publisher's newest generation to look at
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "publisher")]
+    pub(crate) from_batch: u64,
+    /// Write the windows of the second count to this file, one JSON object a line
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
 }
 
 /// `cortado events dead …`

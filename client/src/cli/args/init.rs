@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use cortado_protocol::NodeId;
 use cortado_protocol::rights::Role;
 
-use crate::Timing;
+use crate::init::Options;
 
 /// Arguments of `init`.
 #[derive(Debug, Args)]
@@ -18,51 +18,8 @@ pub(in crate::cli) struct InitArguments {
     /// Folder to make; the profile lies in it
     #[arg(long, value_name = "DIR", required = true)]
     pub(in crate::cli) dir: Option<PathBuf>,
-    /// The cluster's name
-    #[arg(long, default_value = "cortado")]
-    pub(in crate::cli) name: String,
-    /// Number of nodes, if --hosts is not given: their hosts are named node-1, node-2, …
-    #[arg(long, default_value_t = 5)]
-    pub(in crate::cli) nodes: u16,
-    /// Names or addresses of the hosts, as the nodes reach each other
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
-    pub(in crate::cli) hosts: Vec<String>,
-    /// Where clients reach the nodes, in the same order, if not at their hosts' port 7402
-    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
-    pub(in crate::cli) published: Vec<SocketAddr>,
-    /// Where browsers reach the nodes, in the same order. The nodes then listen for HTTP on all addresses, with
-    /// TLS; otherwise only on loopback
-    #[arg(long, value_name = "IP:PORT", value_delimiter = ',')]
-    pub(in crate::cli) published_http: Vec<SocketAddr>,
-    /// Further names under which each node is asked over HTTP or by PostgreSQL clients, such as a load balancer's
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub(in crate::cli) http_hosts: Vec<String>,
-    /// The nodes' data folder on their hosts
-    #[arg(long, value_name = "DIR", default_value = "data")]
-    pub(in crate::cli) data: PathBuf,
-    /// Copies of each batch
-    #[arg(long, default_value_t = 3)]
-    pub(in crate::cli) replicas: u8,
-    /// Copies on disk before a batch is acknowledged
-    #[arg(long, default_value_t = 2)]
-    pub(in crate::cli) min_copies: u8,
-    /// Timing of the failure detector: shared is for small or shared machines
-    #[arg(long, value_enum, default_value_t = Timing::Lan)]
-    pub(in crate::cli) timing: Timing,
-    /// What starts a node that has died
-    #[arg(long, default_value = "none", value_parser = ["docker", "none"])]
-    pub(in crate::cli) reviver: String,
-    /// Let `cortado chaos` disturb the network and the disks of the nodes
-    #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
-    pub(in crate::cli) allow_chaos: bool,
-    /// Keep the cluster if it is in DIR already; it is renewed, and gets the nodes that it lacks and the ports of
-    /// --published-http
-    #[arg(long)]
-    pub(in crate::cli) once: bool,
-    /// Group the nodes run with, if not as the owner of DIR: it may read their keys, and all files
-    /// belong to that owner
-    #[arg(long, value_name = "GID")]
-    pub(in crate::cli) node_group: Option<u32>,
+    #[command(flatten)]
+    pub(in crate::cli) options: Options,
     /// Tell clients to look for DIR here; for use in a container
     #[arg(long, value_name = "PATH")]
     pub(in crate::cli) seen_as: Option<PathBuf>,

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use cortado_protocol::NodeId;
 
-use crate::{Error, Timing};
+use crate::Error;
+use crate::up_options::UpOptions;
 
 /// `cortado local …`
 #[derive(Debug, Subcommand)]
@@ -21,27 +22,8 @@ pub(in crate::cli) enum LocalCommand {
     Up {
         #[command(flatten)]
         dir: DirArgument,
-        /// Number of nodes [default: 5; an existing cluster keeps its own]
-        #[arg(long)]
-        nodes: Option<u16>,
-        /// Number of zones, which the nodes of a new cluster take in turn
-        #[arg(long)]
-        zones: Option<u8>,
-        /// Copies of each batch
-        #[arg(long, default_value_t = 3)]
-        replicas: u8,
-        /// Copies on disk before a batch is acknowledged
-        #[arg(long, default_value_t = 2)]
-        min_copies: u8,
-        /// Timing of the failure detector of a new cluster: shared is for small or shared machines
-        #[arg(long, value_enum, default_value_t = Timing::Auto)]
-        timing: Timing,
-        /// What starts a node that has died: its peers (process), or nothing (none)
-        #[arg(long, value_enum, default_value_t = Reviver::Process, env = "CORTADO_REVIVER")]
-        reviver: Reviver,
-        /// Let `cortado chaos` disturb the network and the disks of a new cluster's nodes
-        #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
-        allow_chaos: bool,
+        #[command(flatten)]
+        options: UpOptions,
     },
     /// Stop all nodes; their data stays unless wiped
     Down {
@@ -78,15 +60,6 @@ pub(in crate::cli) enum LocalCommand {
         #[arg(long, default_value_t = 1)]
         count: u16,
     },
-}
-
-/// What starts a node that has died.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(in crate::cli) enum Reviver {
-    /// The elected one of its peers
-    Process,
-    /// Nothing
-    None,
 }
 
 /// Which local cluster.

@@ -212,7 +212,7 @@ impl Printer {
         &self,
         rows: &Rows,
         format: RowFormat,
-        out: &mut (impl Write + Send),
+        out: &mut (dyn Write + Send),
         to: &Path,
     ) -> Result<(), Error> {
         let failed = |source| Error::io("write", to, source);
@@ -254,7 +254,6 @@ fn object_at(path: &Path) -> Result<Option<(Bucket, &str)>, Error> {
     }
 }
 
-/// Whether a path is a pipe, a device or a link, which a new file must not replace.
 /// The format that a file's extension names.
 fn named_format(file: &Path) -> Option<RowFormat> {
     match file.extension()?.to_ascii_lowercase().to_str()? {
@@ -265,6 +264,7 @@ fn named_format(file: &Path) -> Option<RowFormat> {
     }
 }
 
+/// Whether a path is a pipe, a device or a link, which a new file must not replace.
 fn is_device(path: &Path) -> bool {
     !path.is_dir() && fs::symlink_metadata(path).is_ok_and(|data| !data.is_file())
 }
@@ -310,8 +310,8 @@ impl Write for StandardOutput {
 }
 
 /// Passes bytes on until the user stops the print, and finds the formulas in CSV.
-struct Guarded<'a, W> {
-    out: W,
+struct Guarded<'a> {
+    out: &'a mut (dyn Write + Send),
     formulas: Option<FormulaGuard>,
     defuses: bool,
     safe: Vec<u8>,
@@ -319,7 +319,7 @@ struct Guarded<'a, W> {
     stops: (&'a AtomicU64, u64),
 }
 
-impl<W: Write> Write for Guarded<'_, W> {
+impl Write for Guarded<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.stops.0.load(Ordering::Relaxed) != self.stops.1 {
             return Err(io::Error::other("interrupted"));

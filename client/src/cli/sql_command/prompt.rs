@@ -36,12 +36,6 @@ quit                                             docs/reference/sql.md describes
 
 type LineEditor = Editor<Completion, FileHistory>;
 
-/// What the user has typed.
-pub(super) enum Input {
-    Statements(String),
-    End,
-}
-
 pub(super) struct Prompt {
     editor: Arc<Mutex<LineEditor>>,
     /// The file of the history, as long as it can be written.
@@ -69,25 +63,25 @@ impl Prompt {
         }
     }
 
-    /// Waits for whole statements. Ctrl-C discards what is typed.
-    pub(super) async fn read(&mut self, signals: &mut Signals) -> Result<Input, Error> {
+    /// Waits for whole statements; `None` at the end of the input. Ctrl-C discards what is typed.
+    pub(super) async fn read(&mut self, signals: &mut Signals) -> Result<Option<String>, Error> {
         loop {
             let text = match self.line(signals).await? {
                 Ok(text) if !text.trim().is_empty() => text,
                 Ok(_) | Err(ReadlineError::Interrupted) => continue,
-                Err(ReadlineError::Eof) => return Ok(Input::End),
+                Err(ReadlineError::Eof) => return Ok(None),
                 Err(error) => return Err(failed(error)),
             };
             if let Some(statement) = statement_for(&text) {
                 self.remember(&text);
-                return Ok(Input::Statements(statement));
+                return Ok(Some(statement));
             }
             match command_of(&text).as_deref() {
-                Some("q" | "quit" | "exit") => return Ok(Input::End),
+                Some("q" | "quit" | "exit") => return Ok(None),
                 Some(_) => output::note(HELP),
                 None => {
                     self.remember(&text);
-                    return Ok(Input::Statements(text));
+                    return Ok(Some(text));
                 }
             }
         }

@@ -22,16 +22,6 @@ impl Month {
         Self { year, month }
     }
 
-    /// The year.
-    pub(super) const fn year(self) -> u16 {
-        self.year
-    }
-
-    /// The month of the year, from 1.
-    pub(super) const fn month(self) -> u8 {
-        self.month
-    }
-
     /// The month after this one.
     pub(super) const fn next(self) -> Self {
         if self.month == 12 {
@@ -87,23 +77,15 @@ impl FromStr for Month {
 impl CsvWriter {
     /// Appends a date such as `2024-01-31`; `day` counts from 1.
     pub(super) fn put_date(&mut self, month: Month, day: u64) {
-        self.put_number(u64::from(month.year()));
-        self.put("-");
-        self.put_two_digits(u64::from(month.month()));
-        self.put("-");
-        self.put_two_digits(day);
+        self.put_time(month.year, [(b'-', month.month.into()), (b'-', day)]);
     }
 
     /// Appends a timestamp such as `2024-01-31 23:59:59`, `second` seconds after the month began.
     pub(super) fn put_timestamp(&mut self, month: Month, second: u64) {
-        self.put_date(month, second / DAY_SECONDS + 1);
-        let time = second % DAY_SECONDS;
-        self.put(" ");
-        self.put_two_digits(time / 3600);
-        self.put(":");
-        self.put_two_digits(time / 60 % 60);
-        self.put(":");
-        self.put_two_digits(time % 60);
+        let (day, time) = (second / DAY_SECONDS + 1, second % DAY_SECONDS);
+        let (number, hour, minute) = (month.month.into(), time / 3600, time / 60 % 60);
+        let parts = [(b'-', number), (b'-', day), (b' ', hour), (b':', minute), (b':', time % 60)];
+        self.put_time(month.year, parts);
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::{WrittenFile, at, path_of};
 use crate::Error;
+use crate::generate::WrittenFile;
 
 /// Stores, numbered from 1.
 pub(super) const STORES: u64 = 10;
@@ -78,8 +78,8 @@ pub(super) fn names() -> Vec<String> {
 /// Writes the files.
 pub(super) fn write(out: &Path) -> Result<Vec<WrittenFile>, Error> {
     let write_one = |(name, text): &(&str, &str)| {
-        let path = path_of(out, name);
-        at(&path, std::fs::write(&path, text))?;
+        let path = out.join(name);
+        std::fs::write(&path, text).map_err(|source| Error::io("write", &path, source))?;
         let rows = text.lines().count() as u64 - 1;
         Ok(WrittenFile { name: (*name).to_owned(), rows, bytes: text.len() as u64 })
     };

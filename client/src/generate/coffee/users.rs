@@ -4,9 +4,9 @@
 use std::path::Path;
 
 use super::calendar::{DAY_SECONDS, Month};
-use super::{CoffeeOptions, WrittenFile, at, path_of};
+use super::options::CoffeeOptions;
 use crate::Error;
-use crate::generate::{CsvWriter, Random};
+use crate::generate::{CsvWriter, Random, WrittenFile};
 
 /// First month of registration, unless the sales begin earlier.
 const FIRST_MONTH: Month = Month::of(2023, 7);
@@ -74,19 +74,16 @@ pub(super) fn write(
     part: &Part,
 ) -> Result<WrittenFile, Error> {
     let name = name(part.month);
-    let path = path_of(out, &name);
     let mut random = Random::new(options.seed, &name);
-    let mut csv = at(&path, CsvWriter::create(&path, "user_id,gender,birthdate,registered_at"))?;
+    let mut csv = CsvWriter::create(out, name, "user_id,gender,birthdate,registered_at")?;
     for index in 0..part.count {
         csv.put_number(part.first + index);
-        csv.put(if random.percent(50) { ",male," } else { ",female," });
+        csv.put(if random.percent(50) { b"male" } else { b"female" });
         let born = Month::of(1945 + random.below(60) as u16, 1 + random.below(12) as u8);
         csv.put_date(born, 1 + random.below(born.days()));
-        csv.comma();
         let second = part.month.seconds() * index / part.count;
         csv.put_timestamp(part.month, second + random.below(DAY_SECONDS - second % DAY_SECONDS));
-        at(&path, csv.end_row())?;
+        csv.end_row()?;
     }
-    let bytes = at(&path, csv.finish())?;
-    Ok(WrittenFile { name, rows: part.count, bytes })
+    csv.finish()
 }
