@@ -35,10 +35,8 @@ impl Authorities {
 
     /// Makes both in a new folder that only its owner can read.
     pub(crate) fn make(folder: &Path, cluster: &str) -> Result<Self, Error> {
-        fs::DirBuilder::new()
-            .mode(0o700)
-            .create(folder)
-            .map_err(|source| Error::io("create", folder, source))?;
+        let made = fs::DirBuilder::new().mode(0o700).create(folder);
+        made.map_err(|source| Error::io("create", folder, source))?;
         let make = |role, name| {
             let authority = Authority::generate(cluster, role).map_err(internal)?;
             let (certificate, key) = paths(folder, name);
@@ -88,9 +86,7 @@ impl Authorities {
             (own.cert, &issued.certificate_pem, false),
             (own.key, &issued.key_pem, true),
         ] {
-            let file = folder.join(name);
-            files::write(&file, text.as_bytes(), secret)
-                .map_err(|source| Error::io("write", &file, source))?;
+            files::write(&folder.join(name), text.as_bytes(), secret)?;
         }
         Ok(())
     }
@@ -145,9 +141,7 @@ impl Authorities {
         role: Role,
     ) -> Result<PathBuf, Error> {
         let dir = &profile.dir;
-        let ca = dir.join(&profile.ca);
-        files::write(&ca, self.peers.certificate_pem().as_bytes(), false)
-            .map_err(|source| Error::io("write", &ca, source))?;
+        files::write(&dir.join(&profile.ca), self.peers.certificate_pem().as_bytes(), false)?;
         let issued = self.clients.issue_client(name, role).map_err(internal)?;
         let kept = self.keep(name, &issued.certificate_pem)?;
         issued.save(&dir.join(&profile.cert), &dir.join(&profile.key)).map_err(internal)?;
@@ -160,8 +154,7 @@ impl Authorities {
         fs::create_dir_all(&folder).map_err(|source| Error::io("create", &folder, source))?;
         let mark = cortado_protocol::content_hash(certificate.as_bytes());
         let file = folder.join(format!("{name}-{mark:016x}.pem"));
-        files::write(&file, certificate.as_bytes(), false)
-            .map_err(|source| Error::io("write", &file, source))?;
+        files::write(&file, certificate.as_bytes(), false)?;
         Ok(file)
     }
 }

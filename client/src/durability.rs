@@ -15,7 +15,6 @@ pub(crate) struct Durability {
 
 impl Durability {
     /// What a local cluster with these copies promises, as a sentence. Its copies protect against no lost disk.
-    #[must_use]
     pub(crate) fn sentence(&self) -> String {
         let Self { nodes, replicas, min_copies } = *self;
         match nodes {

@@ -11,23 +11,19 @@ use crate::Error;
 /// file.
 ///
 /// # Errors
-/// The error of the system; then the file with this name is unchanged.
-pub(crate) fn write(path: &Path, bytes: &[u8], secret: bool) -> io::Result<()> {
+/// [`Error::Io`]; then the file with this name is unchanged.
+pub(crate) fn write(path: &Path, bytes: &[u8], secret: bool) -> Result<(), Error> {
+    put(path, bytes, secret).map_err(|source| Error::io("write", path, source))
+}
+
+/// Like [`write()`], with the error of the system.
+pub(crate) fn put(path: &Path, bytes: &[u8], secret: bool) -> io::Result<()> {
     let temporary = temporary(path);
     let mode = if secret { 0o600 } else { 0o644 };
-    let mut options = File::options();
-    let written = options
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&temporary)
-        .and_then(|mut file| file.write_all(bytes))
-        .and_then(|()| fs::rename(&temporary, path));
-    if written.is_err() {
-        let _ = fs::remove_file(&temporary);
-    }
-    written
+    let file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary);
+    let written = file.and_then(|mut file| file.write_all(bytes));
+    let renamed = written.and_then(|()| fs::rename(&temporary, path));
+    renamed.inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 
 /// Gives a file another content, at once and durably. Its owner, group and mode stay, and so does a link to it.
@@ -87,7 +83,6 @@ pub(crate) fn check_folder(folder: &Path) -> Result<(), Error> {
 }
 
 /// The name of a file while it is being written.
-#[must_use]
 pub(crate) fn temporary(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(format!(".{}.part", std::process::id()));

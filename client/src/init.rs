@@ -23,8 +23,7 @@ use crate::authorities::{Authorities, NodeFiles, internal};
 use crate::{Error, Timing, files};
 pub(crate) use folder::CLIENT_PORT;
 use folder::{CONFIG, GOSSIP_PORT, HTTP_PORT, PEER_PORT, check_empty, write_node};
-pub(crate) use grow::lone_configurations;
-pub(crate) use grow::{NewNode, add_node};
+pub(crate) use grow::{NewNode, add_node, lone_configurations};
 use host::{Host, check_different, check_names};
 pub(crate) use renew::{Renewed, renew};
 
@@ -152,7 +151,7 @@ pub(crate) fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     write_profile(dir, options, &nodes, &hosts, &authorities)?;
     if let Some(group) = options.node_group {
         client_folder::write(dir)?;
-        owner::share(dir, &nodes, group)?;
+        owner::share(dir, &[dir.to_owned()], &nodes, group)?;
     }
     Ok(Made { nodes, before: false })
 }
@@ -181,14 +180,15 @@ fn keep(dir: &Path, options: &Options, nodes: &[NodeId]) -> Result<(), Error> {
             let node = NewNode { name, host: host.clone(), published, published_http, like: None };
             add_node(dir, &node, &folder)?;
             if let Some(group) = options.node_group {
-                owner::share_added(dir, name, group)?;
+                // The keys of running nodes stay untouched.
+                owner::share(dir, &[folder, dir.join(Profile::FILE)], &[name], group)?;
             }
         } else if let Some(published) = published_http {
             follow_http_port(&folder.join(CONFIG), published)?;
         }
     }
     if let Some(group) = options.node_group {
-        owner::share_paths(dir, &[client_folder::write(dir)?], &[], group)?;
+        owner::share(dir, &[client_folder::write(dir)?], &[], group)?;
     }
     Ok(())
 }

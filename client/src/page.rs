@@ -33,7 +33,6 @@ pub(crate) async fn token(cluster: &Cluster, file: &Path) -> Result<String, Erro
         return Ok(token);
     }
     let token = access::add_token(cluster, (HOLDER, Role::Reader), &[], None).await?.text;
-    files::write(file, format!("{token}\n").as_bytes(), true)
-        .map_err(|source| Error::io("write", file, source))?;
+    files::write(file, format!("{token}\n").as_bytes(), true)?;
     Ok(token)
 }

@@ -60,15 +60,9 @@ pub async fn publish(
     };
     // Roll-ups can make the deltas of a large batch exceed an entry.
     let batches = if plan.has_columns() { BatchSize::Bulk } else { BatchSize::Small };
-    let mut publisher = Repeatable::open(
-        cluster.clone(),
-        job,
-        &options.publisher,
-        options.backfill,
-        batches,
-        observer,
-    )
-    .await?;
+    let (name, backfill) = (&options.publisher, options.backfill);
+    let mut publisher =
+        Repeatable::open(cluster.clone(), job, name, backfill, batches, observer).await?;
     loop {
         let numbering = publisher.numbering().await?;
         let schemas = repeatable_schemas(&port, &plan, numbering.publisher()).await?;

@@ -18,8 +18,7 @@ use cortado_protocol::job::{JobState, JobStatus, Manifest, ResultFile};
 use cortado_protocol::{ContentHasher, JobId};
 use cortado_sdk::Chunks;
 
-pub(crate) use self::format::ResultFormat;
-pub(crate) use self::format::write_report;
+pub(crate) use self::format::{ResultFormat, write_report};
 pub(crate) use self::formulas::Formulas;
 pub(crate) use self::head::Heads;
 pub(crate) use self::sink::{RECEIPT, Sink};

@@ -5,7 +5,7 @@ mod objects;
 mod port;
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use cortado_protocol::job::JobStatus;
 use cortado_sdk::{Observer, Progress};
@@ -28,12 +28,6 @@ pub struct Session {
 #[derive(Default)]
 struct Warnings(Mutex<Vec<String>>);
 
-impl Warnings {
-    fn all(&self) -> MutexGuard<'_, Vec<String>> {
-        lock(&self.0)
-    }
-}
-
 impl Observer for Warnings {
     fn note(&self, _: Progress<'_>) {}
 }
@@ -41,7 +35,7 @@ impl Observer for Warnings {
 impl Listener for Warnings {
     fn tell(&self, event: Event<'_>) {
         if let Event::Warning(warning) = event {
-            self.all().push(warning.to_owned());
+            lock(&self.0).push(warning.to_owned());
         }
     }
 }
@@ -50,18 +44,18 @@ impl Session {
     /// A session in a node of a cluster. It reads the files of this machine.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Self {
-        Self {
-            temporary: options.temporary.clone(),
-            session: Backend::new(Some(cluster), options),
-            warnings: Warnings::default(),
-        }
+        Self::at(Some(cluster), options)
     }
 
     /// A session that computes in this process. Its tables are in memory, and end with it.
     #[must_use]
     pub fn in_process(options: Options) -> Self {
+        Self::at(None, options)
+    }
+
+    fn at(cluster: Option<Arc<Cluster>>, options: Options) -> Self {
         let temporary = options.temporary.clone();
-        Self { session: Backend::new(None, options), warnings: Warnings::default(), temporary }
+        Self { session: Backend::new(cluster, options), warnings: Warnings::default(), temporary }
     }
 
     /// Whether the cluster keeps the results of queries under the ids of their jobs. By default it does.
@@ -85,11 +79,9 @@ impl Session {
     /// [`Error::BadInput`] for a mistake in a statement or its files, [`Error::Ended`] if its job fails.
     /// The statements before the failed one have run.
     pub async fn run(&mut self, text: &str) -> Result<Answer, Error> {
-        self.warnings.all().clear();
-        let (script, mut answer) = (
-            Script::parse(text).inspect_err(|_| self.session.fail_transaction())?,
-            Answer::Unchanged,
-        );
+        lock(&self.warnings.0).clear();
+        let script = Script::parse(text).inspect_err(|_| self.session.fail_transaction())?;
+        let mut answer = Answer::Unchanged;
         for at in 0..script.statements().len() {
             answer = answer.then(self.session.execute(&script, at, &self.warnings).await?);
         }
@@ -102,7 +94,7 @@ impl Session {
     /// The warnings of the last [`Session::run`].
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        self.warnings.all().clone()
+        lock(&self.warnings.0).clone()
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.

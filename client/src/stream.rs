@@ -112,7 +112,6 @@ fn no_regions() -> Error {
 }
 
 /// The schemas of the plan `events`.
-#[must_use]
 pub(crate) fn built_in() -> Vec<SchemaFile> {
     let file = |(name, text): (&str, &str)| SchemaFile { name: name.into(), text: text.into() };
     EVENTS_SCHEMAS.map(file).to_vec()

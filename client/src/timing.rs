@@ -21,7 +21,6 @@ pub(crate) enum Timing {
 
 impl Timing {
     /// The value of the node's setting `profile`.
-    #[must_use]
     pub(crate) fn profile(self) -> &'static str {
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         match self {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use cortado_engine::{Durability, FinalError, Plan, Receipt, Recompute, ReportFile, ResultReceipt};
 use cortado_protocol::job::{JobSpec, ResultFile};
 use cortado_protocol::{ContentHasher, JobId, content_hash};
+use cortado_session::parse_receipt;
 
 use crate::dataset::TableReader;
 use crate::result::{self, Finished, Sink};
@@ -54,14 +55,6 @@ pub(crate) async fn verify(
         compared = files.into_iter().map(|file| file.name).collect();
     }
     Ok(Verified { receipt, problems, compared })
-}
-
-/// Parses a receipt.
-///
-/// # Errors
-/// [`Error::Incomplete`] if it is not a receipt.
-pub(crate) fn parse_receipt(bytes: &[u8]) -> Result<Receipt, Error> {
-    cortado_session::parse_receipt(bytes)
 }
 
 /// Recomputes a job's files in this process, one batch at a time.

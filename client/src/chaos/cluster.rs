@@ -45,7 +45,6 @@ impl Chaos {
     }
 
     /// The nodes that can have faults.
-    #[must_use]
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }

@@ -89,7 +89,6 @@ pub(crate) enum Way {
 
 impl Fault {
     /// Its kind.
-    #[must_use]
     pub(crate) const fn kind(&self) -> Kind {
         match self {
             Self::Kill(_) => Kind::Kill,
@@ -106,7 +105,6 @@ impl Fault {
     }
 
     /// The nodes that it affects.
-    #[must_use]
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         match self {
             Self::Kill(node) | Self::Pause(node) | Self::DataCut { node, .. } => vec![*node],

@@ -16,7 +16,6 @@ impl LagFile<'_> {
     /// Writes the number of events that the audit file lacks.
     pub(super) fn write(self, lag: u64) -> Result<(), Error> {
         files::write(self.path, text(self.stream, lag).as_bytes(), false)
-            .map_err(|source| Error::io("write", self.path, source))
     }
 }
 

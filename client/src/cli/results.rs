@@ -11,7 +11,7 @@ use super::output::{self, Output, grouped, table};
 use super::rejects;
 use crate::job::PlanSource;
 use crate::result::{self, FolderSink, Formulas, Heads, NoSink, RECEIPT, Sink};
-use crate::{Cluster, Error, job, verify};
+use crate::{Cluster, Error, job};
 
 /// Fetches the result of a finished job, and prints the receipt's summary.
 pub(super) async fn finish(
@@ -49,7 +49,7 @@ pub(super) async fn finish(
         .map(|count| heads.rows(count))
         .transpose()?;
     let formulas = formulas.found();
-    let receipt = verify::parse_receipt(&receipt)?;
+    let receipt = cortado_session::parse_receipt(&receipt)?;
     let mut files = finished.files.clone();
     if let Some(mut folder) = folder {
         folder.convert(to.format(), &plan)?;

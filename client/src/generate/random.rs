@@ -8,7 +8,6 @@ pub(crate) struct Random(u64);
 
 impl Random {
     /// The stream of a seed and a name.
-    #[must_use]
     pub(crate) fn new(seed: u64, stream: &str) -> Self {
         let mut random = Self(seed ^ cortado_protocol::content_hash(stream.as_bytes()));
         random.next_u64();

@@ -26,7 +26,7 @@ pub(super) fn write(dir: &Path) -> Result<PathBuf, Error> {
             // Its owner has moved the key to a safer place. The nodes start without it.
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             read => read
-                .and_then(|bytes| files::write(&to, &bytes, is_secret))
+                .and_then(|bytes| files::put(&to, &bytes, is_secret))
                 .map_err(|source| Error::io("copy", &from, source))?,
         }
     }

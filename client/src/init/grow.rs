@@ -100,10 +100,10 @@ fn configurations(dir: &Path) -> Result<Vec<Configuration>, Error> {
 fn check_unused(others: &[Configuration], name: NodeId, host: &Host) -> Result<(), Error> {
     let address = host.address().map(|address| address.to_string());
     for other in others {
-        let taken = if other.text("node") == Some(name.as_str()) {
+        let taken = if other.settings.string("node") == Some(name.as_str()) {
             format!("the name {name}")
         } else if let Some(address) =
-            address.as_ref().filter(|a| other.text("advertise") == Some(a))
+            address.as_ref().filter(|a| other.settings.string("advertise") == Some(a))
         {
             format!("the address {address}")
         } else {
@@ -130,16 +130,12 @@ impl Configuration {
         Ok(Self { file: file.to_owned(), settings })
     }
 
-    fn text(&self, key: &str) -> Option<&str> {
-        self.settings.string(key)
-    }
-
     fn refuse(&self, why: &str) -> Error {
         Error::bad_input(format!("{} {why}", self.file.display()))
     }
 
     fn seeds(&self, cluster: &str) -> Result<Vec<String>, Error> {
-        if self.text("cluster") != Some(cluster) {
+        if self.settings.string("cluster") != Some(cluster) {
             return Err(
                 self.refuse(&format!("is not of the cluster {cluster}: name another with --like"))
             );
@@ -167,7 +163,7 @@ impl Configuration {
         seeds: &[String],
         profile: &Profile,
     ) -> Result<Table, Error> {
-        let bind = match self.text("bind") {
+        let bind = match self.settings.string("bind") {
             Some(any @ "::") => any,
             None | Some("127.0.0.1") => {
                 return Err(self.refuse(
@@ -207,11 +203,10 @@ impl Configuration {
         set("http_hosts", (!names.is_empty()).then(|| names.into()));
         set("tls", Some(Value::try_from(NodeFiles::default()).map_err(internal)?));
         // The other node's own address does not exist on the new host.
-        if self.text("http_bind").is_some() && self.text("http_bind") == self.text("advertise") {
-            set(
-                "http_bind",
-                Some(host.address().map_or(bind.into(), |own| own.to_string().into())),
-            );
+        let http_bind = self.settings.string("http_bind");
+        if http_bind.is_some() && http_bind == self.settings.string("advertise") {
+            let own = host.address().map_or(bind.to_owned(), |own| own.to_string());
+            set("http_bind", Some(own.into()));
         }
         Ok(settings)
     }

@@ -6,23 +6,12 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::NodeId;
-use cortado_transport::Profile;
 
 use crate::authorities::NodeFiles;
 use crate::{Error, files};
 
-/// Gives all files of a folder to its owner, and lets the nodes' group read the nodes' folders and keys.
-pub(super) fn share(dir: &Path, nodes: &[NodeId], node_group: u32) -> Result<(), Error> {
-    share_paths(dir, &[dir.to_owned()], nodes, node_group)
-}
-
-/// Like [`share`], for the files that adding a node has written. The keys of running nodes stay untouched.
-pub(super) fn share_added(dir: &Path, node: NodeId, node_group: u32) -> Result<(), Error> {
-    share_paths(dir, &[dir.join(node.as_str()), dir.join(Profile::FILE)], &[node], node_group)
-}
-
-/// Like [`share`], for these paths.
-pub(super) fn share_paths(
+/// Gives all files at these paths to the owner of `dir`, and lets the nodes' group read the folders and keys of `nodes`.
+pub(super) fn share(
     dir: &Path,
     paths: &[PathBuf],
     nodes: &[NodeId],
@@ -72,7 +61,7 @@ mod tests {
         }
         // Only root may choose a group that it is not in.
         let group = fs::metadata(root.path()).unwrap().gid();
-        share(root.path(), &[node], group).unwrap();
+        share(root.path(), &[root.path().to_owned()], &[node], group).unwrap();
         let mode = |name| fs::metadata(folder.join(name)).unwrap().mode() & 0o777;
         assert_eq!((mode("."), mode("node.key"), mode("node.pem")), (0o750, 0o640, 0o600));
         assert_eq!(fs::metadata(folder.join("node.key")).unwrap().gid(), group);

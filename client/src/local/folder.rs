@@ -52,7 +52,7 @@ pub struct Folder {
     path: PathBuf,
     pub(super) wanted: Settings,
     /// Commands that make, grow or wipe a cluster wait for this lock.
-    lock: Option<File>,
+    _lock: Option<File>,
 }
 
 impl Folder {
@@ -72,7 +72,7 @@ impl Folder {
         })?;
         let wanted = toml::from_str(&text)
             .map_err(|error| Error::bad_input(format!("{}: {error}", marker.display())))?;
-        Ok(Self { path, wanted, lock: None })
+        Ok(Self { path, wanted, _lock: None })
     }
 
     /// Opens an existing folder for a command that changes its content.
@@ -80,7 +80,7 @@ impl Folder {
         // Makes no lock where there is no cluster, and reads what is there under the lock.
         Self::open(path)?;
         let lock = lock(path)?;
-        Ok(Self { lock: Some(lock), ..Self::open(path)? })
+        Ok(Self { _lock: Some(lock), ..Self::open(path)? })
     }
 
     /// Whether there is a cluster at `path`.
@@ -96,7 +96,7 @@ impl Folder {
         fs::create_dir_all(&path).map_err(|source| Error::io("create", &path, source))?;
         let lock = lock(&path)?;
         if Self::exists(&path) {
-            return Ok(Self { lock: Some(lock), ..Self::open(&path)? });
+            return Ok(Self { _lock: Some(lock), ..Self::open(&path)? });
         }
         let entries = fs::read_dir(&path).map_err(|source| Error::io("read", &path, source))?;
         for entry in entries {
@@ -110,7 +110,7 @@ impl Folder {
             }
         }
         files::private_folder(&path)?;
-        let folder = Self { path, wanted, lock: Some(lock) };
+        let folder = Self { path, wanted, _lock: Some(lock) };
         folder.save()?;
         Ok(folder)
     }
@@ -175,11 +175,8 @@ impl Folder {
     }
 
     /// Deletes everything that the cluster's commands have made, and the folder if it is empty
-    /// then. The nodes must not run.
-    pub(super) fn wipe(mut self) -> Result<(), Error> {
-        if self.lock.is_none() {
-            self.lock = Some(lock(&self.path)?);
-        }
+    /// then. The folder must be locked, and the nodes must not run.
+    pub(super) fn wipe(self) -> Result<(), Error> {
         for node in self.nodes()? {
             remove(fs::remove_dir_all(node.path()), node.path())?;
         }

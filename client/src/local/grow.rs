@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use cortado_protocol::NodeId;
 use cortado_protocol::rights::Role;
 use cortado_transport::Profile;
 
@@ -40,19 +39,31 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
     let mut random = Random::new(seed(), "ports");
     let mut claims = Vec::new();
     let first = nodes.last().and_then(number).unwrap_or(0) + 1;
+    let zones = ZONES.take(folder.wanted.zones.unwrap_or(0).into()).cycle();
     for index in first..first + count {
         let draw = |bound: u16| random.below(u64::from(bound)) as u16;
         let claim = ports::pick(&taken, draw)
             .ok_or_else(|| Error::unreachable("no free ports found on the loopback interface"))?;
-        let name = format!("node-{index}").parse().expect("a valid node name");
-        let zone = ZONES
-            .take(folder.wanted.zones.unwrap_or(0).into())
-            .cycle()
-            .nth(usize::from(index) - 1)
-            .map(String::from);
+        let port = claim.ports().start;
         let config = NodeConfig {
-            zone,
-            ..config(folder, name, claim.ports().start, expected_nodes, copies.clone())
+            cluster: folder.wanted.cluster.clone(),
+            node: format!("node-{index}").parse().expect("a valid node name"),
+            data: "data".into(),
+            bind: LOOPBACK,
+            advertise: LOOPBACK,
+            gossip_port: port,
+            peer_port: port + 1,
+            client_port: port + 2,
+            http_port: Some(port + 3),
+            pg_port: Some(port + 4),
+            join: Vec::new(),
+            expected_nodes,
+            zone: zones.clone().nth(usize::from(index) - 1).map(String::from),
+            profile: folder.wanted.timing.profile().into(),
+            reviver: folder.wanted.reviver.clone(),
+            allow_chaos: folder.wanted.allow_chaos,
+            other: copies.clone(),
+            tls: NodeFiles::default(),
         };
         claims.push(claim);
         nodes.push(NodeFolder::create(folder.path(), config)?);
@@ -78,35 +89,6 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
 
 fn number(node: &NodeFolder) -> Option<u16> {
     node.name().as_str().strip_prefix("node-")?.parse().ok()
-}
-
-fn config(
-    folder: &Folder,
-    node: NodeId,
-    port: u16,
-    expected_nodes: u16,
-    copies: toml::Table,
-) -> NodeConfig {
-    NodeConfig {
-        cluster: folder.wanted.cluster.clone(),
-        node,
-        data: "data".into(),
-        bind: LOOPBACK,
-        advertise: LOOPBACK,
-        gossip_port: port,
-        peer_port: port + 1,
-        client_port: port + 2,
-        http_port: Some(port + 3),
-        pg_port: Some(port + 4),
-        join: Vec::new(),
-        expected_nodes,
-        zone: None,
-        profile: folder.wanted.timing.profile().into(),
-        reviver: folder.wanted.reviver.clone(),
-        allow_chaos: folder.wanted.allow_chaos,
-        other: copies,
-        tls: NodeFiles::default(),
-    }
 }
 
 /// Writes the clients' files: addresses, and a certificate if there is none yet.

@@ -91,10 +91,8 @@ impl NodeFolder {
 
     /// Writes the configuration of a new node.
     pub(super) fn save(&self) -> Result<(), Error> {
-        let path = self.node_dir.config();
         let text = toml::to_string(&self.config).expect("plain values serialize to TOML");
-        crate::files::write(&path, marked(&text).as_bytes(), true)
-            .map_err(|source| Error::io("write", &path, source))
+        crate::files::write(&self.config_file(), marked(&text).as_bytes(), true)
     }
 
     /// The path of its folder.
@@ -167,7 +165,6 @@ impl NodeFolder {
     }
 
     /// Whether the operator stopped it, so that its peers do not start it.
-    #[must_use]
     pub(crate) fn is_retired(&self) -> bool {
         self.node_dir.is_retired()
     }

@@ -35,7 +35,6 @@ impl ResultFormat {
     }
 
     /// The name of a result in this format: `best.csv` becomes `best.parquet`.
-    #[must_use]
     pub(crate) fn rename(self, name: &str) -> String {
         if self == Self::Csv || name == RECEIPT {
             return name.to_owned();
@@ -83,14 +82,14 @@ fn write(format: ResultFormat, report: &Report<'_>, to: &Path) -> Result<u64, Er
 pub(crate) fn write_report(
     format: ResultFormat,
     report: &Report<'_>,
-    out: &mut (impl Write + Send),
+    out: &mut (dyn Write + Send),
     to: &Path,
 ) -> Result<(), Error> {
     let failed = |source| Error::io("write", to, source);
     match format {
         ResultFormat::Csv => std::io::copy(&mut report.open()?, out).map(drop).map_err(failed),
         ResultFormat::Ndjson => JsonRows::of(report)?.write_objects(out, to),
-        ResultFormat::Parquet => parquet::write(report, out, failed),
+        ResultFormat::Parquet => parquet::write(report, out, to),
     }
 }
 

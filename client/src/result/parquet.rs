@@ -1,16 +1,19 @@
 //! Writes reports as Parquet, with the types of the plan.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Arc;
 
 use cortado_engine::{Numeric, Type, instant, parse_date, parse_time};
 use cortado_session::Report;
 use parquet::basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical};
-use parquet::column::writer::ColumnWriter;
-use parquet::data_type::{ByteArray, FixedLenByteArray};
+use parquet::data_type::{
+    BoolType, ByteArray, ByteArrayType, DoubleType, FixedLenByteArray, FixedLenByteArrayType,
+    Int32Type, Int64Type,
+};
 use parquet::errors::{ParquetError, Result as Written};
 use parquet::file::properties::WriterProperties;
-use parquet::file::writer::SerializedFileWriter;
+use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::Type as Schema;
 
 use crate::Error;
@@ -48,11 +51,11 @@ enum Store {
 /// Writes a report; the schema depends on the plan, and on the widest numbers and finest times.
 pub(super) fn write(
     report: &Report<'_>,
-    out: &mut (impl Write + Send),
-    failed: impl Fn(io::Error) -> Error,
+    out: &mut (dyn Write + Send),
+    to: &Path,
 ) -> Result<(), Error> {
     let stores = stores(report)?;
-    let parquet = |error: ParquetError| failed(io::Error::other(error));
+    let parquet = |error: ParquetError| Error::io("write", to, io::Error::other(error));
     let schema = schema(report, &stores).map_err(parquet)?;
     let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
     let writer = SerializedFileWriter::new(out, Arc::new(schema), Arc::new(properties));
@@ -97,14 +100,14 @@ pub(super) fn write(
     }
 }
 
-fn write_group<W: Write + Send>(
-    writer: &mut SerializedFileWriter<W>,
+fn write_group(
+    writer: &mut SerializedFileWriter<&mut (dyn Write + Send)>,
     columns: &[Column],
 ) -> Written<()> {
     let mut group = writer.next_row_group()?;
     for column in columns {
         let mut to = group.next_column()?.ok_or_else(|| ParquetError::EOF("a column".into()))?;
-        column.write(to.untyped())?;
+        column.write(&mut to)?;
         to.close()?;
     }
     group.close().map(drop)
@@ -275,28 +278,18 @@ impl Column {
         Some(())
     }
 
-    fn write(&self, to: &mut ColumnWriter<'_>) -> Written<()> {
+    /// The type of `to` is that of the values, because both follow from the store.
+    fn write(&self, to: &mut SerializedColumnWriter<'_>) -> Written<()> {
         let levels = Some(&self.levels[..]);
-        let written = match (&self.values, to) {
-            (Values::Bool(values), ColumnWriter::BoolColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
+        let written = match &self.values {
+            Values::Bool(all) => to.typed::<BoolType>().write_batch(all, levels, None),
+            Values::Days(all) => to.typed::<Int32Type>().write_batch(all, levels, None),
+            Values::Numbers(all) => to.typed::<Int64Type>().write_batch(all, levels, None),
+            Values::Texts(all) => to.typed::<ByteArrayType>().write_batch(all, levels, None),
+            Values::Floats(all) => to.typed::<DoubleType>().write_batch(all, levels, None),
+            Values::Fixed(all) => {
+                to.typed::<FixedLenByteArrayType>().write_batch(all, levels, None)
             }
-            (Values::Days(values), ColumnWriter::Int32ColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
-            }
-            (Values::Numbers(values), ColumnWriter::Int64ColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
-            }
-            (Values::Texts(values), ColumnWriter::ByteArrayColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
-            }
-            (Values::Floats(values), ColumnWriter::DoubleColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
-            }
-            (Values::Fixed(values), ColumnWriter::FixedLenByteArrayColumnWriter(to)) => {
-                to.write_batch(values, levels, None)
-            }
-            _ => Err(ParquetError::General("a column has another type than its schema".into())),
         };
         written.map(drop)
     }

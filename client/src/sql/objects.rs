@@ -66,14 +66,10 @@ async fn download(url: &str, folder: &Path) -> Result<String, Error> {
         )));
     }
     // The rest names files in an archive.
-    let of_objects = pattern
-        .to_ascii_lowercase()
-        .find(".zip/")
-        .map_or(pattern, |at| &pattern[..at + ".zip".len()]);
-    let (listed, matcher) = (
-        list(&bucket, of_objects).await.map_err(error_of)?,
-        FilePattern::new(of_objects, Rules::NEWEST),
-    );
+    let archive = pattern.to_ascii_lowercase().find(".zip/");
+    let of_objects = archive.map_or(pattern, |at| &pattern[..at + ".zip".len()]);
+    let listed = list(&bucket, of_objects).await.map_err(error_of)?;
+    let matcher = FilePattern::new(of_objects, Rules::NEWEST);
     let parents = BTreeSet::from_iter(listed.iter().flat_map(|object| {
         object.key.match_indices('/').map(|(at, _)| object.key[..at].to_owned())
     }));

@@ -43,7 +43,7 @@ async fn list_once(
 ) -> Result<Index, Error> {
     let mut index = Index {
         created_ms: terms::now_ms(),
-        is_partial: !(selection.only.is_empty() && selection.except.is_empty()),
+        is_partial: selection.is_partial(),
         has_keys: true,
         ..Index::default()
     };

@@ -7,13 +7,12 @@ use cortado_protocol::entry::Entry;
 use cortado_protocol::{PROTOCOL_VERSION, frame};
 use cortado_sdk::{Error, terms};
 
-use crate::format::{self, DAMAGED, NEWER};
+use crate::format::{self, Fault};
 use crate::index::{DATA, File, Index};
 use crate::storage::Storage;
 
 /// The folder with the indexes. The name of each is the id of its backup.
 pub(crate) const INDEXES: &str = "backups";
-pub(crate) const MISSING: &str = "is missing";
 /// Files that are under way at the same time.
 pub(crate) const AT_ONCE: usize = 4;
 
@@ -76,14 +75,20 @@ impl Repository {
         })
     }
 
-    pub(crate) fn fault(&self, name: &str, what: &str) -> Error {
-        let kind = if what == NEWER { Error::bad_input } else { Error::incomplete };
-        kind(format!("{} {what}", self.0.shown(name)))
+    fn fault(&self, name: &str, fault: Fault) -> Error {
+        let file = self.0.shown(name);
+        match fault {
+            Fault::Missing => Error::incomplete(format!("{file} is missing")),
+            Fault::Damaged => Error::incomplete(format!("{file} is damaged")),
+            Fault::Newer => {
+                Error::bad_input(format!("{file} is of a newer release; update this program"))
+            }
+        }
     }
 
     async fn read(&self, name: &str) -> Result<Bytes, Error> {
-        let file = self.0.get(name).await?.ok_or_else(|| self.fault(name, MISSING))?;
-        format::open(name, &file).map_err(|what| self.fault(name, what))
+        let file = self.0.get(name).await?.ok_or_else(|| self.fault(name, Fault::Missing))?;
+        format::open(name, &file).map_err(|fault| self.fault(name, fault))
     }
 
     pub(crate) async fn index(&self, id: &str) -> Result<Index, Error> {
@@ -91,7 +96,7 @@ impl Repository {
         let index = serde_json::from_slice::<Index>(&self.read(&name).await?).ok();
         index
             .filter(|index| index.protocol <= PROTOCOL_VERSION)
-            .ok_or_else(|| self.fault(&name, NEWER))
+            .ok_or_else(|| self.fault(&name, Fault::Newer))
     }
 
     /// Makes a backup of files that are written. Returns its id.
@@ -113,7 +118,7 @@ impl Repository {
             .filter(|all| {
                 all.iter().map(|entry| entry.head.key.number).eq(file.extent.numbers.iter())
             })
-            .ok_or_else(|| self.fault(&name, DAMAGED))
+            .ok_or_else(|| self.fault(&name, Fault::Damaged))
     }
 
     /// Returns the size of the file.
@@ -131,7 +136,7 @@ impl Repository {
         listed: &BTreeMap<String, u64>,
     ) -> Result<(), Error> {
         let missing = files.iter().map(File::name).find(|name| !listed.contains_key(name));
-        missing.map_or(Ok(()), |name| Err(self.fault(&name, MISSING)))
+        missing.map_or(Ok(()), |name| Err(self.fault(&name, Fault::Missing)))
     }
 
     /// The same, and that they have their sizes.
@@ -142,7 +147,7 @@ impl Repository {
     ) -> Result<(), Error> {
         self.check_present(files, listed)?;
         let damaged = files.iter().find(|file| listed[&file.name()] != file.bytes);
-        damaged.map_or(Ok(()), |file| Err(self.fault(&file.name(), DAMAGED)))
+        damaged.map_or(Ok(()), |file| Err(self.fault(&file.name(), Fault::Damaged)))
     }
 }
 

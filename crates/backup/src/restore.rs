@@ -102,8 +102,7 @@ pub async fn restore(
 
     let items = index.items();
     let names = items.iter().flat_map(|item| item.views.iter().chain([&item.name]));
-    let is_partial =
-        index.is_partial || !(selection.only.is_empty() && selection.except.is_empty());
+    let is_partial = index.is_partial || selection.is_partial();
     let schemas =
         is_partial.then(|| names.filter_map(|name| schema_of(name)).map(str::to_owned).collect());
     let rights = rights.map(|object| Rights { object, schemas });

@@ -128,6 +128,11 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Whether it may leave something out.
+    pub(crate) fn is_partial(&self) -> bool {
+        !(self.only.is_empty() && self.except.is_empty())
+    }
+
     pub(crate) fn has(&self, item: &Item) -> bool {
         let is_among = |names: &[String]| names.iter().any(|name| item.is_called(name));
         // No object is whole without its schema, its grants and the idempotency keys of its changes.

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// A process, identified for good.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessId {
     /// The process id.
     pub pid: i32,
@@ -84,31 +84,11 @@ impl ProcessId {
         Some(Self { pid, start: stat.start })
     }
 
-    /// Reads a file that [`Self::save`] wrote, or the process file in a node's folder.
-    #[must_use]
-    pub fn load(path: &Path) -> Option<Self> {
-        Record::load(path).map(|record| record.process())
-    }
-
-    /// Writes the identity to a file, replacing an earlier one.
-    ///
-    /// # Errors
-    /// If the file can't be written.
-    pub fn save(&self, path: &Path) -> std::io::Result<()> {
-        Record::new(*self, None).save(path)
-    }
-
     /// Whether it runs or is stopped by a signal. A process that has ended and was not waited for
     /// does not run.
     #[must_use]
     pub fn is_running(&self) -> bool {
         stat(self.pid).is_some_and(|stat| stat.start == self.start && !stat.ended())
-    }
-
-    /// Whether it is stopped (SIGSTOP).
-    #[must_use]
-    pub fn is_paused(&self) -> bool {
-        stat(self.pid).is_some_and(|stat| stat.start == self.start && stat.state == 'T')
     }
 
     /// A pidfd of the process, if it runs. It becomes readable when the process has ended.
