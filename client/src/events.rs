@@ -14,17 +14,6 @@ use crate::{Cluster, Error};
 /// Longest time that a node may take to answer, beyond the wait that the client asks for.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An event, and the node that reported it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
-    /// The node that saw it.
-    pub(crate) by: NodeId,
-    /// The boot of that node: each boot numbers its events from the start.
-    pub(crate) boot: u64,
-    /// The event.
-    pub(crate) event: Event,
-}
-
 /// Collects events, each once. It starts with the oldest events that nodes keep.
 #[derive(Default)]
 pub(crate) struct Events {
@@ -42,7 +31,7 @@ impl Events {
         &mut self,
         cluster: &Cluster,
         wait: Duration,
-    ) -> Result<Vec<Seen>, Error> {
+    ) -> Result<Vec<cortado_report::Event>, Error> {
         let mut members = cluster.view().await?.members;
         members.retain(|member| matches!(member.state, MemberState::Alive | MemberState::Draining));
         let answers = join_all(members.iter().map(|member| {
@@ -52,10 +41,11 @@ impl Events {
         let mut gathered = Vec::new();
         for (by, (last, events)) in members.iter().map(|member| member.id).zip(answers.await) {
             self.seen.insert(by, last);
-            gathered.extend(events.into_iter().map(|event| Seen { by, boot: last.0, event }));
+            gathered.extend(events.into_iter().map(|event| (by, last.0, event)));
         }
-        gathered.sort_by_key(|seen| (seen.event.unix_ms, seen.by, seen.event.number));
-        Ok(gathered)
+        gathered.sort_by_key(|(by, _, event)| (event.unix_ms, *by, event.number));
+        let report = |(by, boot, event)| cortado_report::Event::new(by, boot, &event);
+        Ok(gathered.into_iter().map(report).collect())
     }
 }
 

@@ -200,7 +200,7 @@ pub(crate) struct Stood {
     pub(crate) gone: u64,
 }
 
-/// Visits the valid events of the publishers whose names are wanted: those after the ones that were `read` before, and
+/// Visits the valid events of the publishers whose names are wanted: those after the ones that were `read`, and
 /// at least those in a `cut`. The events of parts come in any order, with the number that `read` has; a last visit
 /// without events has the number behind them.
 ///

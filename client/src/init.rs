@@ -150,6 +150,7 @@ pub(crate) fn init(dir: &Path, options: &Options) -> Result<Made, Error> {
     // Written last: a folder with a profile is complete.
     write_profile(dir, options, &nodes, &hosts, &authorities)?;
     if let Some(group) = options.node_group {
+        // Nodes with a group of their own run in containers, and so may clients.
         client_folder::write(dir)?;
         owner::share(dir, &[dir.to_owned()], &nodes, group)?;
     }

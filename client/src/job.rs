@@ -13,7 +13,6 @@ use cortado_protocol::listing::JobRow;
 use cortado_sdk::Requests;
 use cortado_sdk::requests::{self, status_after};
 pub(crate) use cortado_sdk::requests::{spec, status};
-use cortado_sdk::streams::await_cancelled;
 pub use cortado_sdk::terms::new_job_id;
 use cortado_sdk::terms::slots_for;
 use cortado_sdk::upload::{Polling, Uploader};
@@ -117,18 +116,6 @@ pub async fn submit(
     };
     status_after(cluster, ClientRequest::submit(rules, spec.clone())).await?;
     Ok(spec)
-}
-
-/// Cancels a job, unless it has ended; returns its state.
-///
-/// A stream ends in order, so its events and views stay readable and its state becomes "done". If that takes longer
-/// than the cluster's patience, the state is still "running".
-///
-/// # Errors
-/// [`Error::NotFound`] if there is no such job; otherwise like [`Cluster::request`].
-pub(crate) async fn cancel(cluster: &Cluster, job: JobId) -> Result<JobStatus, Error> {
-    let first = status_after(cluster, ClientRequest::Cancel(job)).await?;
-    await_cancelled(first, cluster.patience(), || status(cluster, job, Duration::ZERO)).await
 }
 
 /// All jobs, in the order of their ids: each as a [`JobStatus`], or faster as a

@@ -11,10 +11,11 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::stream::Place;
+use cortado_protocol::stream::{Place, StreamRequest, StreamResponse};
 use cortado_report::text_of;
 use cortado_sdk::letters::is_of_invalid;
 use cortado_sdk::publisher::{Events, Line, Live, LiveOptions, Naming, now_ms};
+use cortado_sdk::requests::ask_stream;
 use cortado_sdk::upload::PublisherPort;
 use cortado_stream::{Claimed, StreamPlan, is_timed_by_arrival, tag, valid_event};
 use serde::Serialize;
@@ -64,8 +65,9 @@ impl Replay<'_> {
         let (mut counts, mut letters) = (Replayed::default(), Vec::new());
         for row in rows {
             if let Some(place) = row.get("webhook").and(Place::from_text(text_of(row, "dead_id"))) {
-                match stream::deliver(cluster, job, place).await {
-                    Ok(()) => counts.rows += 1,
+                match ask_stream(&**cluster, job, StreamRequest::Deliver(place)).await {
+                    Ok((StreamResponse::Sending, _)) => counts.rows += 1,
+                    Ok(_) => return Err(Error::unexpected()),
                     Err(Error::NotFound(_)) => counts.gone += 1,
                     Err(error) => return Err(error),
                 }
@@ -133,12 +135,8 @@ impl Replay<'_> {
             return Ok(());
         }
         let run = Run::begin(cluster, job, publisher).await?;
-        let options = LiveOptions {
-            name: publisher.to_owned(),
-            naming: Naming::Exact,
-            backfill: true,
-            disorder_ms: 0,
-        };
+        let (name, naming) = (publisher.to_owned(), Naming::Exact);
+        let options = LiveOptions { name, naming, backfill: true, disorder_ms: 0 };
         let mut live =
             Live::new(PublisherPort::new(cluster.clone(), job, observer), plan.clone(), options);
         let date_of = |candidate: &Candidate| candidate.is_dated.then_some(candidate.at_ms);
@@ -153,10 +151,8 @@ impl Replay<'_> {
             }
             let mut batches = Vec::new();
             for candidate in some.iter().filter(|candidate| !candidates.is_superseded(candidate)) {
-                Events::push_to(
-                    &mut batches,
-                    Line { text: &candidate.line, claimed: Some(Claimed::At(candidate.at_ms)) },
-                );
+                let claimed = Some(Claimed::At(candidate.at_ms));
+                Events::push_to(&mut batches, Line { text: &candidate.line, claimed });
                 sent.push(candidate);
             }
             for events in &batches {

@@ -250,16 +250,14 @@ impl Drop for FolderSink {
     }
 }
 
-/// Discards the files, for callers that need only the receipt.
-pub(crate) struct NoSink;
-
-impl Sink for NoSink {
-    fn begin(&mut self, _: &ResultFile) -> Result<(), Error> {
-        Ok(())
+/// Without a folder the files are discarded, for callers that need only the receipt.
+impl Sink for Option<FolderSink> {
+    fn begin(&mut self, file: &ResultFile) -> Result<(), Error> {
+        self.as_mut().map_or(Ok(()), |folder| folder.begin(file))
     }
 
-    fn write(&mut self, _: &[u8]) -> Result<(), Error> {
-        Ok(())
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        self.as_mut().map_or(Ok(()), |folder| folder.write(bytes))
     }
 }
 
@@ -309,7 +307,7 @@ mod tests {
             let error = split(&files, &chunks, &mut sink).unwrap_err();
             assert_eq!(error.exit_code(), 4, "{error}");
         }
-        let mut sink = NoSink;
+        let mut sink = None::<FolderSink>;
         let mut splitter = Splitter::new(&[], &mut sink);
         assert!(splitter.take(b"").is_ok() && splitter.finish(0).is_err());
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::{Budget, Plan};
-use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::ListedJob;
 use cortado_protocol::rights::Role;
 use cortado_protocol::stream::{
@@ -16,10 +15,9 @@ use cortado_protocol::stream::{
 use cortado_protocol::{Edge, JobId, Rules, frame};
 pub use cortado_sdk::outputs::Rows;
 pub(crate) use cortado_sdk::outputs::{all_rows, each_page};
-use cortado_sdk::requests::{ask_stream, change_stream};
-use cortado_sdk::streams::{self, NewStream, Started};
-pub(crate) use cortado_sdk::streams::{put_schemas, schemas, status};
-use cortado_sdk::{Requests, outputs, requests};
+use cortado_sdk::requests::ask_stream;
+pub(crate) use cortado_sdk::streams::{schemas, status};
+use cortado_sdk::{outputs, requests, streams};
 use cortado_stream::{Cut, EVENTS, EVENTS_SCHEMAS, SchemaSet, StreamPlan};
 use serde_json::Value;
 
@@ -163,7 +161,7 @@ pub(crate) async fn choose(
 
 /// The name that all streams have which the caller sees. `None` also if silent members may know of another one.
 async fn only_name(cluster: &Cluster) -> Result<Option<String>, Error> {
-    let listing = cortado_sdk::requests::jobs::<ListedJob>(cluster).await?;
+    let listing = requests::jobs::<ListedJob>(cluster).await?;
     let mut names = listing.jobs.into_iter().filter(|job| job.is_stream).map(|job| job.plan);
     Ok(names.next().filter(|first| listing.gap.is_none() && names.all(|name| name == *first)))
 }
@@ -205,19 +203,6 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<JobId, Error> {
     Err(Error::not_found(format!("there is no stream '{name}'; {advice}")))
 }
 
-/// The secret that signs the requests to an output's webhook, if that names none.
-pub(crate) async fn webhook_secret(
-    cluster: &Cluster,
-    job: JobId,
-    output: &str,
-) -> Result<String, Error> {
-    let request = ClientRequest::Stream(job, StreamRequest::WebhookSecret(output.to_owned()));
-    match cluster.ask(request).await? {
-        (ClientResponse::Chunk, secret) => Ok(String::from_utf8_lossy(&secret).into_owned()),
-        _ => Err(Error::unexpected()),
-    }
-}
-
 /// The first names of some streams, for a message.
 fn names_of(streams: &[ListedJob]) -> Option<String> {
     const SHOWN: usize = 10;
@@ -225,44 +210,6 @@ fn names_of(streams: &[ListedJob]) -> Option<String> {
         std::collections::BTreeSet::from_iter(streams.iter().map(|stream| stream.plan.as_str()));
     let more = if names.len() > SHOWN { " and others, which `cortado jobs` lists" } else { "" };
     (!names.is_empty()).then(|| Vec::from_iter(names.into_iter().take(SHOWN)).join(", ") + more)
-}
-
-/// Makes a stream, unless a stream with this name runs; returns its id, and whether it is new. Waits for the
-/// end of a stopped one.
-///
-/// # Errors
-/// [`Error::BadInput`] if one of this name runs with another plan, or was stopped and waits for publishers;
-/// otherwise like [`Cluster::request`].
-pub(crate) async fn start(
-    cluster: &Cluster,
-    name: &str,
-    source: &StreamSource,
-) -> Result<(JobId, bool), Error> {
-    let new = NewStream { name, text: &source.text, schemas: &source.schemas };
-    match streams::start(cluster, new).await? {
-        Started::New(job) => Ok((job, true)),
-        Started::Running(job) => Ok((job, false)),
-        Started::OtherPlan => Err(Error::bad_input(format!(
-            "stream '{name}' runs with another plan: end it with `cortado events stop`, or choose \
-             another name with --stream"
-        ))),
-    }
-}
-
-/// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
-/// Batches that name an earlier set keep its rules. Returns the rules, and the new set if one was needed.
-///
-/// # Errors
-/// Like [`put_schemas`].
-pub(crate) async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
-    let (set, files) = schemas(cluster, job).await?;
-    let (_, newest) = cluster.terms().await?;
-    let present = requests::rules(cluster, job).await?;
-    if present >= newest {
-        return Ok((present, None));
-    }
-    change_stream(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
-    Ok((newest, Some(set + 1)))
 }
 
 /// The newest schema set of a stream, compiled.
@@ -322,18 +269,6 @@ pub(crate) async fn dead(
             Ok((reason.to_owned(), String::new(), event.raw))
         }
         Err(error) => Err(error),
-    }
-}
-
-/// Sends a row to the webhook of its output again.
-///
-/// # Errors
-/// [`Error::NotFound`] if there is no such row, or its output has no webhook; otherwise like
-/// [`Cluster::request`].
-pub(crate) async fn deliver(cluster: &Cluster, job: JobId, place: Place) -> Result<(), Error> {
-    match ask_stream(cluster, job, StreamRequest::Deliver(place)).await? {
-        (StreamResponse::Sending, _) => Ok(()),
-        _ => Err(Error::unexpected()),
     }
 }
 

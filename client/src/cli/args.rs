@@ -337,13 +337,8 @@ pub(super) struct RunArguments {
     /// Id of the job, a UUID; one that exists is resumed
     #[arg(long, value_name = "ID", value_parser = new_id)]
     pub(super) job: Option<JobId>,
-    /// Do not wait for the reports once everything is uploaded
-    #[arg(long)]
-    pub(super) detach: bool,
     #[command(flatten)]
-    pub(super) reports: ReportArguments,
-    #[command(flatten)]
-    pub(super) rejects: RejectArguments,
+    pub(super) end: EndArguments,
 }
 
 /// The destination and the format of the reports.
@@ -373,9 +368,14 @@ pub(super) enum ReportFormat {
     Table,
 }
 
-/// How many rejected rows are too many.
+/// What `run` and `resume` do once everything is uploaded.
 #[derive(Clone, Copy, Debug, Args)]
-pub(super) struct RejectArguments {
+pub(super) struct EndArguments {
+    /// Do not wait for the reports once everything is uploaded
+    #[arg(long)]
+    pub(super) detach: bool,
+    #[command(flatten)]
+    pub(super) reports: ReportArguments,
     /// Fail (exit code 1) if more rows are rejected: a number, or a share such as 0.5%. The reports
     /// are written all the same. By default the plan's max_rejects, or else 0
     #[arg(long, value_name = "N|N%")]
@@ -393,13 +393,8 @@ pub(super) struct ResumeArguments {
     /// Folder for the reports
     #[arg(long, value_name = "DIR")]
     pub(super) out: Option<PathBuf>,
-    /// Do not wait for the reports once everything is uploaded
-    #[arg(long)]
-    pub(super) detach: bool,
     #[command(flatten)]
-    pub(super) reports: ReportArguments,
-    #[command(flatten)]
-    pub(super) rejects: RejectArguments,
+    pub(super) end: EndArguments,
 }
 
 /// `cortado gen …`

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use cortado_protocol::JobId;
+use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, LetterFilter, StreamRequest};
+use cortado_protocol::{JobId, Rules};
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
-use cortado_sdk::requests::change_stream;
-use cortado_sdk::streams::open_publishers;
+use cortado_sdk::requests::{self, Requests, change_stream};
+use cortado_sdk::streams::{self, NewStream, Started, open_publishers};
 use serde_json::{Value, json};
 
 use super::args::{AuditArguments, DeadCommand, EventsArguments, EventsCommand};
@@ -34,21 +35,8 @@ pub(super) async fn run(
             if let Some(window) = window {
                 source = source.with_windows(&plan, &window)?;
             }
-            stream::allow_regions(&mut source.schemas, &regions)?;
             let name = named.unwrap_or(stream::DEFAULT_NAME);
-            let (job, new) = stream::start(&cluster, name, &source).await?;
-            if !new && !regions.is_empty() {
-                let (set, mut schemas) = stream::schemas(cluster.as_ref(), job).await?;
-                if stream::allow_regions(&mut schemas, &regions)? {
-                    stream::put_schemas(cluster.as_ref(), job, set + 1, schemas).await?;
-                }
-            }
-            let outputs: Vec<_> = source.plan.outputs().collect();
-            let value = json!({ "stream": name, "job": job, "new": new, "outputs": outputs });
-            return output.show(&value, |_| {
-                let state = if new { "runs" } else { "runs already" };
-                format!("stream {name} {state} (job {job}); its outputs: {}", outputs.join(", "))
-            });
+            return start(&cluster, name, source, &regions, output).await;
         }
         EventsCommand::Publish(arguments) => {
             return publish_command::run(cluster, named, arguments, output).await;
@@ -56,7 +44,7 @@ pub(super) async fn run(
         _ => stream::choose(&cluster, named).await?,
     };
     match command {
-        EventsCommand::Start { .. } | EventsCommand::Publish(_) => Ok(()),
+        EventsCommand::Start { .. } | EventsCommand::Publish(_) => unreachable!("they have run"),
         EventsCommand::Stop { wait } => stop(&cluster, (stream, job), wait, output).await,
         EventsCommand::Resume => {
             change_stream(&*cluster, job, StreamRequest::Resume).await?;
@@ -74,9 +62,13 @@ pub(super) async fn run(
             output.show(&report, |report| events_text::status(report, now_ms()))
         }
         EventsCommand::Secret { output: name } => {
-            let secret = stream::webhook_secret(&cluster, job, &name).await?;
+            let request = ClientRequest::Stream(job, StreamRequest::WebhookSecret(name.clone()));
+            let (ClientResponse::Chunk, secret) = cluster.ask(request).await? else {
+                return Err(Error::unexpected());
+            };
+            let secret = String::from_utf8_lossy(&secret);
             let value = json!({ "stream": stream, "output": name, "secret": secret });
-            output.show(&value, |_| secret.clone())
+            output.show(&value, |_| secret.to_string())
         }
         EventsCommand::Reload { schemas } => {
             let files = match schemas {
@@ -85,13 +77,13 @@ pub(super) async fn run(
             };
             let set =
                 stream::status(cluster.as_ref(), job).await?.schema_set.map_or(0, |set| set + 1);
-            stream::put_schemas(cluster.as_ref(), job, set, files).await?;
+            streams::put_schemas(cluster.as_ref(), job, set, files).await?;
             output.show(&json!({ "stream": stream, "schema_set": set }), |_| {
                 format!("schema set {set} is in force")
             })
         }
         EventsCommand::Upgrade => {
-            let (rules, set) = stream::upgrade(&cluster, job).await?;
+            let (rules, set) = upgrade(&cluster, job).await?;
             let value = json!({ "stream": stream, "rules": rules, "new_schema_set": set });
             output.show(&value, |_| match set {
                 Some(set) => format!("new batches get rules {rules}, with schema set {set}"),
@@ -132,6 +124,53 @@ pub(super) async fn run(
             audit_command::run(&cluster, (&stream, job), arguments, output).await
         }
     }
+}
+
+/// Makes a stream, unless one with this name runs. In both cases its schemas then allow the `regions`.
+async fn start(
+    cluster: &Cluster,
+    name: &str,
+    mut source: StreamSource,
+    regions: &[String],
+    output: Output,
+) -> Result<(), Error> {
+    stream::allow_regions(&mut source.schemas, regions)?;
+    let wanted = NewStream { name, text: &source.text, schemas: &source.schemas };
+    let (job, new) = match streams::start(cluster, wanted).await? {
+        Started::New(job) => (job, true),
+        Started::Running(job) => (job, false),
+        Started::OtherPlan => {
+            return Err(Error::bad_input(format!(
+                "stream '{name}' runs with another plan: end it with `cortado events stop`, or choose \
+                 another name with --stream"
+            )));
+        }
+    };
+    if !new && !regions.is_empty() {
+        let (set, mut schemas) = streams::schemas(cluster, job).await?;
+        if stream::allow_regions(&mut schemas, regions)? {
+            streams::put_schemas(cluster, job, set + 1, schemas).await?;
+        }
+    }
+    let outputs: Vec<_> = source.plan.outputs().collect();
+    let value = json!({ "stream": name, "job": job, "new": new, "outputs": outputs });
+    output.show(&value, |_| {
+        let state = if new { "runs" } else { "runs already" };
+        format!("stream {name} {state} (job {job}); its outputs: {}", outputs.join(", "))
+    })
+}
+
+/// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
+/// Batches that name an earlier set keep its rules. Returns the rules, and the new set if one was needed.
+async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
+    let (set, files) = streams::schemas(cluster, job).await?;
+    let (_, newest) = cluster.terms().await?;
+    let present = requests::rules(cluster, job).await?;
+    if present >= newest {
+        return Ok((present, None));
+    }
+    change_stream(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
+    Ok((newest, Some(set + 1)))
 }
 
 /// Stops a stream, and says whether it has ended or what it waits for.

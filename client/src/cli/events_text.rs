@@ -91,15 +91,10 @@ fn lines(stream: &Stream) -> Vec<String> {
         lines.push(format!("backlog: {batches} batches on disk are in no published window yet"));
     }
     lines.extend(held_back(stream));
-    let slowed = stream
-        .publishers
-        .iter()
-        .filter_map(|publisher| Some((publisher, publisher.slowed.as_ref()?)));
-    lines.extend(
-        slowed
-            .take(NAMES)
-            .map(|(publisher, why)| format!("slowed down: {}: {why}", name(publisher))),
-    );
+    let slowed = stream.publishers.iter().filter_map(|publisher| {
+        publisher.slowed.as_ref().map(|why| format!("slowed down: {}: {why}", name(publisher)))
+    });
+    lines.extend(slowed.take(NAMES));
     if let Some(before) = &stream.retired_before {
         lines.push(format!("retired: windows that end by {before}; they get no revision"));
     }

@@ -9,7 +9,8 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobState, JobStatus, ListedJob};
 use cortado_protocol::listing::JobRow;
 use cortado_report::escaped_inline;
-use cortado_sdk::Requests;
+use cortado_sdk::streams::await_cancelled;
+use cortado_sdk::{Requests, requests};
 use serde_json::json;
 
 use super::destination::Destination;
@@ -34,7 +35,7 @@ pub(super) async fn jobs(cluster: &Cluster, output: Output) -> Result<(), Error>
 }
 
 async fn list<Row: JobRow>(cluster: &Cluster) -> Result<Vec<Row>, Error> {
-    let listing = cortado_sdk::requests::jobs(cluster).await?;
+    let listing = requests::jobs(cluster).await?;
     listing.gap.iter().for_each(|gap| warn(gap));
     Ok(listing.jobs)
 }
@@ -57,12 +58,15 @@ pub(super) async fn explain(cluster: Arc<Cluster>, id: JobId, output: Output) ->
 pub(super) async fn rules(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
     // Fails for a job that does not exist, whichever protocol is in force.
     job::status(cluster, id, Duration::ZERO).await?;
-    let rules = cortado_sdk::requests::rules(cluster, id).await?;
+    let rules = requests::rules(cluster, id).await?;
     output.show(&json!({ "job": id, "rules": rules }), |_| format!("job {id} has rules {rules}"))
 }
 
+/// A stream ends in order, so it may still run when the cluster's patience is over.
 pub(super) async fn cancel(cluster: &Cluster, id: JobId, output: Output) -> Result<(), Error> {
-    let status = job::cancel(cluster, id).await?;
+    let first = requests::status_after(cluster, ClientRequest::Cancel(id)).await?;
+    let look = || job::status(cluster, id, Duration::ZERO);
+    let status = await_cancelled(first, cluster.patience, look).await?;
     if status.state == JobState::Running {
         warn(&format!(
             "the stream has not ended yet: `cortado events status --stream {}` says what it waits for",

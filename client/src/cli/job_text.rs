@@ -1,27 +1,24 @@
 //! The state of a job, as text.
 
-use cortado_protocol::job::{JobState, JobStatus};
+use cortado_protocol::job::{JobState, JobStatus, TableStatus};
 
 use super::output::{bytes, grouped, table};
 
 pub(super) fn status(status: &JobStatus) -> String {
-    let rows = status
-        .tables
-        .iter()
-        .map(|t| {
-            let declared = t.declared.map_or_else(|| "?".into(), grouped);
-            // Headers belong to no batch, so the bytes of all batches never reach the total.
-            let whole = t.declared == Some(t.batches);
-            let percent = t.bytes.saturating_mul(100).checked_div(t.total_bytes).unwrap_or(0);
-            vec![
-                t.name.clone(),
-                format!("{}/{declared}", grouped(t.batches)),
-                grouped(t.rows),
-                bytes(t.bytes),
-                format!("{} %", if whole { 100 } else { percent.min(99) }),
-            ]
-        })
-        .collect();
+    let row = |table: &TableStatus| {
+        let declared = table.declared.map_or_else(|| "?".into(), grouped);
+        // Headers belong to no batch, so the bytes of all batches never reach the total.
+        let whole = table.declared == Some(table.batches);
+        let percent = table.bytes.saturating_mul(100).checked_div(table.total_bytes).unwrap_or(0);
+        vec![
+            table.name.clone(),
+            format!("{}/{declared}", grouped(table.batches)),
+            grouped(table.rows),
+            bytes(table.bytes),
+            format!("{} %", if whole { 100 } else { percent.min(99) }),
+        ]
+    };
+    let rows = status.tables.iter().map(row).collect();
     let tables = table(&["TABLE", "BATCHES", "ROWS", "SIZE", "SENT"], &[1, 2, 3, 4], rows);
     let mut text = format!(
         "job          {}\nplan         {}\nstate        {}\ncoordinator  {}\n\n{tables}",

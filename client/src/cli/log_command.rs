@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use cortado_report::time_of;
+use cortado_report::Event;
 
 use super::output::Output;
-use crate::events::{Events, Seen};
+use crate::events::Events;
 use crate::{Cluster, Error};
 
 /// How long a request waits for events. A node that has just joined is asked after this time at
@@ -28,15 +28,9 @@ pub(super) async fn log(cluster: &Cluster, follow: bool, output: Output) -> Resu
     }
 }
 
-fn print(events: &[Seen], output: Output) -> Result<(), Error> {
-    for seen in events {
-        if output.json {
-            let event = cortado_report::Event::new(seen.by, seen.boot, &seen.event);
-            output.value(&event)?;
-        } else {
-            let Seen { by, event, .. } = seen;
-            output.line(&format!("{}  {by}: {}", time_of(event.unix_ms), event.what))?;
-        }
-    }
-    Ok(())
+fn print(events: &[Event], output: Output) -> Result<(), Error> {
+    events.iter().try_for_each(|event| match output.json {
+        true => output.value(event),
+        false => output.line(&format!("{}  {}: {}", event.time, event.seen_by, event.message)),
+    })
 }

@@ -10,7 +10,7 @@ use super::destination::{Destination, Passage};
 use super::output::{self, Output, grouped, table};
 use super::rejects;
 use crate::job::PlanSource;
-use crate::result::{self, FolderSink, Formulas, Heads, NoSink, RECEIPT, Sink};
+use crate::result::{self, FolderSink, Formulas, Heads, RECEIPT};
 use crate::{Cluster, Error, job};
 
 /// Fetches the result of a finished job, and prints the receipt's summary.
@@ -25,7 +25,6 @@ pub(super) async fn finish(
     to.check(reports.count(), output.json)?;
     let passage = to.is_pipe().then(|| Passage::new(status.job)).transpose()?;
     let out = passage.as_ref().map_or(to.out.as_deref(), |passage| Some(passage.path()));
-    let mut none = NoSink;
     let mut folder = out.map(FolderSink::new).transpose()?;
     let plan = match folder {
         Some(_) => {
@@ -34,20 +33,13 @@ pub(super) async fn finish(
         }
         None => Plan::none(),
     };
-    let sink: &mut (dyn Sink + Send) = match &mut folder {
-        Some(folder) => folder,
-        None => &mut none,
-    };
     let mut formulas =
-        Formulas::new(sink, to.writes_csv().then_some(&plan), to.reports.spreadsheet);
+        Formulas::new(&mut folder, to.writes_csv().then_some(&plan), to.reports.spreadsheet);
     let mut heads = Heads::new(&mut formulas);
     let receipt = result::fetch(cluster, status.job, &finished, &mut heads).await?;
     // The result of a load describes its table, and has no rows.
-    let heads = to
-        .shown()
-        .filter(|_| !status.job.writes_table())
-        .map(|count| heads.rows(count))
-        .transpose()?;
+    let shown_rows = to.shown().filter(|_| !status.job.writes_table());
+    let heads = shown_rows.map(|count| heads.rows(count)).transpose()?;
     let formulas = formulas.found();
     let receipt = cortado_session::parse_receipt(&receipt)?;
     let mut files = finished.files.clone();

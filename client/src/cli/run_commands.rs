@@ -13,7 +13,7 @@ use cortado_protocol::{JobId, Rules};
 use cortado_session::{Answer, Options, Planned, Script, Session};
 use serde_json::json;
 
-use super::args::{ResumeArguments, RunArguments, Types};
+use super::args::{EndArguments, ResumeArguments, RunArguments, Types};
 use super::destination::Destination;
 use super::output::{self, Output, quoted};
 use super::progress_bar::ProgressBar;
@@ -51,7 +51,9 @@ struct Work<'a> {
 }
 
 impl Rest {
-    fn new(data: PathBuf, to: Destination, detach: bool, max_rejects: Option<MaxRejects>) -> Self {
+    fn new(data: PathBuf, out: Option<PathBuf>, end: EndArguments, output: Output) -> Self {
+        let EndArguments { detach, reports, max_rejects } = end;
+        let to = Destination::new(out, reports, output);
         Self { data, to, detach, max_rejects, done: false.into(), submitted: false.into() }
     }
 
@@ -71,7 +73,7 @@ pub(super) async fn run(
     output: Output,
 ) -> Result<(), Error> {
     // A job that is left to the cluster, or whose id is given, can't begin again.
-    let may_begin_again = arguments.job.is_none() && !arguments.detach;
+    let may_begin_again = arguments.job.is_none() && !arguments.end.detach;
     let depth = if may_begin_again { Depth::Sample } else { Depth::AllRows };
     match attempt(Arc::clone(&cluster), arguments.clone(), depth, output).await {
         Err(Error::Ended(why)) if may_begin_again && why.code == Some(SqlState::WRONG_GUESS) => {
@@ -87,10 +89,9 @@ async fn attempt(
     depth: Depth,
     output: Output,
 ) -> Result<(), Error> {
-    let RunArguments { plan, data, out, read, types, job, detach, reports, rejects } = arguments;
+    let RunArguments { plan, data, out, read, types, job, end } = arguments;
     let id = job.unwrap_or_else(job::new_job_id);
-    let (to, max_rejects) = (Destination::new(out, reports, output), rejects.max_rejects);
-    let mut rest = Rest::new(data, to, detach, max_rejects);
+    let mut rest = Rest::new(data, out, end, output);
     // Finds every mistake in plan, data and output folder before anything is sent.
     let typed = types.iter().map(|types| format!(" --types {}", quoted(types.text.as_ref())));
     let options: String = read.iter().map(|option| format!(" {option}")).chain(typed).collect();
@@ -98,7 +99,8 @@ async fn attempt(
     let extension = Path::new(&plan).extension().unwrap_or_default();
     let (source, tables) = if extension.eq_ignore_ascii_case("sql") {
         let Planned { prepared, tables, root, staging } =
-            plan_sql(&cluster, &plan, &rest.data, (read, types, max_rejects), (depth, job)).await?;
+            plan_sql(&cluster, &plan, &rest.data, (read, types, rest.max_rejects), (depth, job))
+                .await?;
         (rest.data, staged) = (root, staging);
         (PlanSource { plan: prepared.plan, text: prepared.text }, Some(tables))
     } else if types.is_empty() {
@@ -262,8 +264,8 @@ pub(super) async fn resume(
     arguments: ResumeArguments,
     output: Output,
 ) -> Result<(), Error> {
-    let ResumeArguments { job, data, out, detach, reports, rejects } = arguments;
-    let rest = Rest::new(data, Destination::new(out, reports, output), detach, rejects.max_rejects);
+    let ResumeArguments { job, data, out, end } = arguments;
+    let rest = Rest::new(data, out, end, output);
     rest.to.out.as_deref().map_or(Ok(()), files::check_folder)?;
     rest.submitted.set(true);
     if Spool::is_meant(&rest.data) {
@@ -272,7 +274,7 @@ pub(super) async fn resume(
              printed, or one with the same file",
         ));
     }
-    if job.is_writer() && detach {
+    if job.is_writer() && rest.detach {
         return Err(Error::bad_input(format!(
             "the rows of job {job} need this client until they are committed; leave out --detach"
         )));
@@ -280,10 +282,8 @@ pub(super) async fn resume(
     let again = || format!("resume {job}");
     let resumed = detachable(job, &rest, again, async {
         if job.is_writer() {
-            Session::resumable(
-                job,
-                &PlanSource::of_job(&job::spec(cluster.as_ref(), job).await?)?.plan,
-            )?;
+            let spec = job::spec(cluster.as_ref(), job).await?;
+            Session::resumable(job, &PlanSource::of_job(&spec)?.plan)?;
         }
         let (spec, _) = job::open(&cluster, job, &rest.data).await?;
         rest.announce(job, output)?;

@@ -10,7 +10,7 @@ use cortado_protocol::NodeId;
 use crate::authorities::NodeFiles;
 use crate::{Error, files};
 
-/// Gives all files at these paths to the owner of `dir`, and lets the nodes' group read the folders and keys of `nodes`.
+/// Gives all files at these paths to the owner of `dir`, and lets the group read the folders and keys of `nodes`.
 pub(super) fn share(
     dir: &Path,
     paths: &[PathBuf],

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use cortado_local::NodeDir;
 use cortado_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -152,7 +153,7 @@ impl Folder {
             let entry = entry.map_err(|source| Error::io("read", &self.path, source))?;
             let name = entry.file_name();
             let number = name.to_str().and_then(|n| n.strip_prefix("node-")?.parse::<u16>().ok());
-            numbers.extend(number.filter(|_| NodeFolder::is_at(&entry.path())));
+            numbers.extend(number.filter(|_| NodeDir::new(entry.path()).is_node()));
         }
         numbers.into_iter().map(|number| NodeFolder::open(&self.path, number)).collect()
     }

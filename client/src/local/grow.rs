@@ -78,10 +78,10 @@ pub(super) fn grow(folder: &Folder, count: u16) -> Result<Vec<PortClaim>, Error>
         node.save()?;
     }
     for node in nodes[..existing].iter().filter(|node| node.config.expected_nodes == 1) {
-        let mut settings = Settings::read(&node.config_file())?;
+        let mut settings = Settings::read(&node.node_dir.config())?;
         settings.set("join", Some(join.clone().into()));
         settings.expect_others(expected_nodes);
-        settings.save(&node.config_file())?;
+        settings.save(&node.node_dir.config())?;
     }
     write_profile(folder, &nodes, &authorities)?;
     Ok(claims)

@@ -62,16 +62,11 @@ pub(super) fn nobody() -> String {
 
 /// A node of a local cluster.
 pub struct NodeFolder {
-    node_dir: NodeDir,
+    pub(super) node_dir: NodeDir,
     pub(super) config: NodeConfig,
 }
 
 impl NodeFolder {
-    /// Whether `path` is the folder of a node.
-    pub(super) fn is_at(path: &Path) -> bool {
-        NodeDir::new(path).is_node()
-    }
-
     /// Opens `node-{number}` below a cluster's folder.
     pub(super) fn open(cluster: &Path, number: u16) -> Result<Self, Error> {
         let node_dir = NodeDir::new(cluster.join(format!("node-{number}")));
@@ -92,18 +87,13 @@ impl NodeFolder {
     /// Writes the configuration of a new node.
     pub(super) fn save(&self) -> Result<(), Error> {
         let text = toml::to_string(&self.config).expect("plain values serialize to TOML");
-        crate::files::write(&self.config_file(), marked(&text).as_bytes(), true)
+        crate::files::write(&self.node_dir.config(), marked(&text).as_bytes(), true)
     }
 
     /// The path of its folder.
     #[must_use]
     pub fn path(&self) -> &Path {
         self.node_dir.path()
-    }
-
-    /// The path of its configuration.
-    pub(super) fn config_file(&self) -> PathBuf {
-        self.node_dir.config()
     }
 
     /// Its name.
@@ -162,11 +152,6 @@ impl NodeFolder {
     #[must_use]
     pub fn log_tail(&self, lines: usize) -> String {
         logs::tail(&self.node_dir.log(), lines)
-    }
-
-    /// Whether the operator stopped it, so that its peers do not start it.
-    pub(crate) fn is_retired(&self) -> bool {
-        self.node_dir.is_retired()
     }
 
     /// Marks the node to stay down: from now on no peer starts it. A running process continues.

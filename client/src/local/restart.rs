@@ -30,7 +30,7 @@ pub(crate) async fn restart(path: &Path) -> Result<(UpReport, Vec<Renewed>), Err
     let renewed = renew(folder.path(), &[], &[])?;
     let mut nodes = folder.nodes()?;
     if nodes.iter().any(|node| node.process().is_some()) {
-        nodes.retain(|node| node.process().is_some() || !node.is_retired());
+        nodes.retain(|node| node.process().is_some() || !node.node_dir.is_retired());
     }
     for node in &nodes {
         check_configuration(&daemon, node)?;
@@ -57,7 +57,7 @@ fn check_release(daemon: &Path) -> Result<(), Error> {
 /// `health` reads the configuration as a start does. What it says about the running node does not matter.
 fn check_configuration(daemon: &Path, node: &NodeFolder) -> Result<(), Error> {
     let mut health = Command::new(daemon);
-    health.args(["--log-format", "text", "health", "--config"]).arg(node.config_file());
+    health.args(["--log-format", "text", "health", "--config"]).arg(node.node_dir.config());
     let said = run(&mut health)?;
     if said.status.code() == Some(WRONG_CONFIGURATION) {
         let why = String::from_utf8_lossy(&said.stderr);

@@ -15,7 +15,7 @@ use super::grow::{ZONES, grow, seed};
 use super::{Durability, Folder, NodeFolder};
 use crate::authorities::Authorities;
 use crate::up_options::{Reviver, UpOptions};
-use crate::{Cluster, Error, Timing};
+use crate::{Cluster, Error};
 
 /// How long nodes may take to start, and how much longer for each of them: they share this machine's cores.
 const UP_TIME: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(2));

@@ -94,22 +94,17 @@ impl AuditFile {
         let (events, mut label) = (kept.finish(None), self.db.prepare(LABEL)?);
         for (at, row) in labels.into_iter().enumerate() {
             let Some((number, content, was_counted)) = row else { continue };
-            match events.outcome(at) {
+            let outcome = match events.outcome(at) {
                 // Without a horizon, the original of a repeat may be pruned.
-                (true, _) if !was_counted && self.plan.has_horizon() => {
-                    label.execute(params![number, COUNTED])?
+                (true, _) if !was_counted && self.plan.has_horizon() => COUNTED,
+                (false, true) => DELETED,
+                (false, false) if was_counted => {
+                    let is_conflict = events.is_conflict(at).unwrap_or(copies[&content] == 1);
+                    if is_conflict { CONFLICT } else { DUPLICATE }
                 }
-                (false, true) => label.execute(params![number, DELETED])?,
-                (false, false) if was_counted => label.execute(params![
-                    number,
-                    if events.is_conflict(at).unwrap_or(copies[&content] == 1) {
-                        CONFLICT
-                    } else {
-                        DUPLICATE
-                    }
-                ])?,
-                _ => 0,
+                _ => continue,
             };
+            label.execute(params![number, outcome])?;
         }
         Ok(())
     }

@@ -10,6 +10,9 @@ use serde_json::Value;
 use crate::error::AuditError;
 use crate::file::AuditFile;
 
+/// The publisher of an event, its generation, batch and position, its label, and its JSON.
+type Exported = (String, u32, u64, u32, String, String);
+
 impl AuditFile {
     /// Makes a file for [`AuditFile::export`]: it keeps whole events, whatever payload the plan names.
     ///
@@ -35,14 +38,7 @@ impl AuditFile {
              FROM events_in ORDER BY event",
         ))?;
         for row in self.sql(all.query_map([], |row| row.try_into()))? {
-            let (publisher, generation, batch, position, kind, raw): (
-                String,
-                u32,
-                u64,
-                u32,
-                String,
-                String,
-            ) = self.sql(row)?;
+            let (publisher, generation, batch, position, kind, raw): Exported = self.sql(row)?;
             let (kind, publisher) = (Value::from(kind), Value::from(publisher));
             let event = compact(&raw)?;
             let line = format!(

@@ -107,8 +107,7 @@ impl Event {
 }
 
 /// A time in UTC with milliseconds, in the format of RFC 3339.
-#[must_use]
-pub fn time_of(unix_ms: u64) -> String {
+fn time_of(unix_ms: u64) -> String {
     let whole = cortado_stream::time_text((unix_ms / 1000 * 1000).try_into().unwrap_or(i64::MAX));
     format!("{}.{:03}Z", whole.trim_end_matches('Z'), unix_ms % 1000)
 }

@@ -14,7 +14,7 @@ pub use cluster::{
     Catalog, Cluster, Member, Move, NodeWork, Overdue, Ring, Slot, StreamWork, Supervisor,
 };
 pub use cortado_engine::thousands as grouped;
-pub use event::{Event, time_of};
+pub use event::Event;
 pub use job::{File, Job, Rejected, Stage, Table};
 pub use metrics::{MetricFilter, latest_metrics};
 pub use news::{Content, Line, News};
