@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Extension, Query, State};
+use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::PROTOCOL_VERSION;
@@ -20,6 +20,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::answer::{Answer, Problem, Refused};
 use crate::jobs;
 use crate::site::Site;
+use crate::visit::{Params, Visit};
 
 /// How long an answer may wait for events, in seconds.
 const LONGEST_WAIT: u8 = 5;
@@ -29,13 +30,9 @@ const LONGEST_WAIT: u8 = 5;
     (status = 200, body = Cluster),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
-pub(crate) async fn nodes(
-    State(site): State<Arc<Site>>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let owned_site = Arc::clone(&site);
-    let ask = async move {
-        match owned_site.ask(ClientRequest::Cluster).await? {
+pub(crate) async fn nodes(visit: Visit) -> Result<Response, Refused> {
+    let ask = |site: Arc<Site>, _| async move {
+        match site.ask(ClientRequest::Cluster).await? {
             (ClientResponse::Cluster(view), tail) => {
                 let cluster = Cluster::new(&view, &Versions::decode(&tail))
                     .with_tolerance(Tolerance::decode(&tail))
@@ -45,7 +42,7 @@ pub(crate) async fn nodes(
             (other, _) => Err(Refused::unexpected(&other)),
         }
     };
-    site.answer("nodes", &headers, ask).await
+    visit.answer("nodes", ask).await
 }
 
 /// The owners of each slot, moves in progress, and how the nodes share the work of each stream.
@@ -53,31 +50,23 @@ pub(crate) async fn nodes(
     (status = 200, body = Ring),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
-pub(crate) async fn ring(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let (owned_site, question) = (Arc::clone(&site), site.question("ring", &caller));
-    let ask = async move {
-        let ring = match owned_site.ask(ClientRequest::Ring).await? {
-            (ClientResponse::Ring(view), _) => Ring::from(&view),
-            (other, _) => return Err(Refused::unexpected(&other)),
-        };
+pub(crate) async fn ring(visit: Visit) -> Result<Response, Refused> {
+    visit.answer(&visit.question("ring"), ring_for).await
+}
 
-        let sees = owned_site.sight(&caller).await?;
-        let listing = async {
-            jobs::states(&owned_site).await.map(|all| {
-                all.jobs
-                    .iter()
-                    .filter(|job| job.is_stream && sees(job.job, &job.owner))
-                    .cloned()
-                    .collect()
-            })
-        };
-        Ok(Answer::json(&ring.with_streams(workers(owned_site.inside()?, listing).await)))
+async fn ring_for(site: Arc<Site>, caller: Caller) -> Result<Answer, Refused> {
+    let ring = match site.ask(ClientRequest::Ring).await? {
+        (ClientResponse::Ring(view), _) => Ring::from(&view),
+        (other, _) => return Err(Refused::unexpected(&other)),
     };
-    site.answer(&question, &headers, ask).await
+    let sees = site.sight(&caller).await?;
+    let listing = async {
+        jobs::states(&site).await.map(|all| {
+            let seen = all.jobs.iter().filter(|job| job.is_stream && sees(job.job, &job.owner));
+            seen.cloned().collect()
+        })
+    };
+    Ok(Answer::json(&ring.with_streams(workers(site.inside()?, listing).await)))
 }
 
 /// Which events are wanted.
@@ -108,11 +97,9 @@ pub(crate) struct Log {
     (status = 400, body = Problem, description = "a parameter is wrong"),
 ))]
 pub(crate) async fn log(
-    State(site): State<Arc<Site>>,
-    headers: HeaderMap,
-    wanted: Result<Query<LogQuery>, axum::extract::rejection::QueryRejection>,
+    visit: Visit,
+    Params(wanted): Params<LogQuery>,
 ) -> Result<Response, Refused> {
-    let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;
     let known = |text: &str| {
         let (boot, number) = text.split_once('.')?;
         Some((boot.parse().ok()?, number.parse().ok()?))
@@ -126,15 +113,10 @@ pub(crate) async fn log(
     if wait > LONGEST_WAIT {
         return Err(Refused::bad(format!("wait={wait}: expected at most {LONGEST_WAIT} seconds")));
     }
-    let wait = Duration::from_secs(wait.into());
-    match site.monitor.events(boot, after, wait).await {
-        ClientResponse::Log { boot, events } => {
-            let events =
-                events.iter().map(|event| Event::new(site.config.node, boot, event)).collect();
-            Ok(Answer::json(&Log { boot, events }).to(&headers))
-        }
-        other => Err(Refused::unexpected(&other)),
-    }
+    let (boot, events) =
+        visit.site.monitor.events(boot, after, Duration::from_secs(wait.into())).await;
+    let events = events.iter().map(|event| Event::new(visit.site.config.node, boot, event));
+    Ok(Answer::json(&Log { boot, events: events.collect() }).to(&visit.headers))
 }
 
 /// Whether the process lives. It does not depend on anything else.

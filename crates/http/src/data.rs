@@ -2,9 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Query, State};
-use axum::http::HeaderMap;
 use axum::response::Response;
 use cortado_protocol::JobId;
 use cortado_protocol::rights::Caller;
@@ -17,6 +14,7 @@ use crate::answer::{Answer, Problem, Refused};
 use crate::names::{Purpose, find};
 use crate::site::Site;
 use crate::streams::{plan, seen_streams, status_of};
+use crate::visit::{Params, Visit};
 
 /// Which stream is wanted.
 #[derive(Deserialize, IntoParams)]
@@ -32,24 +30,17 @@ pub(crate) struct DataQuery {
 #[utoipa::path(get, path = "/data", tag = "streams", params(DataQuery), responses(
     (status = 200, body = Object),
     (status = 400, body = Problem, description = "a parameter is wrong"),
-    (status = 404, body = Problem, description = "there is no such stream"),
-    (status = 409, body = Problem, description = "it was cancelled"),
-    (status = 503, body = Problem, description = "its coordinator does not answer yet"),
 ))]
 pub(crate) async fn data(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    wanted: Result<Query<DataQuery>, QueryRejection>,
-    headers: HeaderMap,
+    visit: Visit,
+    Params(wanted): Params<DataQuery>,
 ) -> Result<Response, Refused> {
-    let Query(wanted) = wanted.map_err(|error| Refused::bad(error.body_text()))?;
     let name = match wanted.stream {
         Some(name) => name,
-        None => default_stream(&site, &caller).await?,
+        None => default_stream(&visit.site, &visit.caller).await?,
     };
-    let job = find(&site, &caller, &name, Purpose::Look).await?;
-    let question = format!("data {job} {name}");
-    site.answer(&question, &headers, newest_windows(Arc::clone(&site), name, job)).await
+    let job = find(&visit, &name, Purpose::Look).await?;
+    visit.answer(&format!("data {job} {name}"), |site, _| newest_windows(site, name, job)).await
 }
 
 async fn newest_windows(site: Arc<Site>, name: String, job: JobId) -> Result<Answer, Refused> {

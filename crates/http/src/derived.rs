@@ -1,9 +1,7 @@
 //! `POST /api/v1/tokens`. A member's token signs [a claim](crate::claim) for each of its subjects, so the cluster stores nothing for them.
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::{Extension, State};
+use axum::extract::Extension;
 use axum::http::header::CACHE_CONTROL;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -18,9 +16,9 @@ use utoipa::ToSchema;
 use crate::answer::{Answer, Problem, Refused};
 use crate::body;
 use crate::claim::Claim;
-use crate::guard::Holder;
 use crate::request_id::Routine;
-use crate::site::{Shown, Site, valid_token};
+use crate::site::valid_token;
+use crate::visit::Visit;
 
 /// Most bytes of a subject.
 const SUBJECT_BYTES: usize = 256;
@@ -51,7 +49,6 @@ pub(crate) struct DerivedToken {
 /// Derives a token from the caller's own, which must be a member's. It only queries what is granted to that name, and ends with its parent.
 #[utoipa::path(post, path = "/api/v1/tokens", tag = "sql",
     request_body = TokenRequest,
-    security(("token" = [])),
     responses(
         (status = 200, body = DerivedToken),
         (status = 400, body = Problem, description = "the body is wrong"),
@@ -62,16 +59,10 @@ pub(crate) struct DerivedToken {
         (status = 503, body = Problem, description = "the node reads its log"),
     )
 )]
-pub(crate) async fn derive(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Extension(shown): Extension<Shown>,
-    headers: HeaderMap,
-    mut body: Body,
-) -> Result<Response, Refused> {
-    let text = body::read(&headers, &mut body).await.inspect_err(|_| body::drop_meanwhile(body))?;
-    let Holder(caller) = holder?;
-    if caller.role != Role::Member {
+pub(crate) async fn derive(visit: Visit, mut body: Body) -> Result<Response, Refused> {
+    let Visit { site, token, headers, .. } = &visit;
+    let text = body::read(headers, &mut body).await.inspect_err(|_| body::drop_meanwhile(body))?;
+    if visit.holder()?.role != Role::Member {
         let message = "only a member's token derives others, since it has nothing but its grants; `cortado init token NAME --role \
                        member` makes one";
         return Err(Refused::new(StatusCode::FORBIDDEN, message));
@@ -82,7 +73,7 @@ pub(crate) async fn derive(
     let access = site.access()?;
     let revoked =
         || Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked, or has expired");
-    let parent: &Token = shown.id.and_then(|id| valid_token(&access, id)).ok_or_else(revoked)?;
+    let parent: &Token = token.id.and_then(|id| valid_token(&access, id)).ok_or_else(revoked)?;
     claim.expires_ms =
         claim.expires_ms.min(access.expiries().get(&parent.id).copied().unwrap_or(u64::MAX));
     let expires_at = cortado_stream::time_text(claim.expires_ms.cast_signed());

@@ -9,14 +9,13 @@ use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD,
     AUTHORIZATION, CONTENT_SECURITY_POLICY, HOST, ORIGIN, REFERRER_POLICY, VARY, WWW_AUTHENTICATE,
     X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
-use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -66,9 +65,8 @@ pub(crate) async fn guard(
     let mut response = match check(&site, from.ip(), &request, page) {
         // A browser asks before a page of another origin shows a token (CORS).
         Ok(_) if asks_before => StatusCode::NO_CONTENT.into_response(),
-        Ok((caller, token)) => {
-            request.extensions_mut().insert(caller);
-            request.extensions_mut().insert(token);
+        Ok(caller_and_token) => {
+            request.extensions_mut().insert(caller_and_token);
             next.run(request).await
         }
         Err(refused) => {
@@ -227,25 +225,6 @@ fn holder(site: &Site, request: &Request) -> Result<(Caller, Shown), Refused> {
             "this is no token of this cluster, or it was revoked or has expired; `cortado init token` makes one",
         )
     })
-}
-
-/// A caller with a token: requests that change something need one.
-pub(crate) struct Holder(pub(crate) Caller);
-
-impl FromRequestParts<Arc<Site>> for Holder {
-    type Rejection = Refused;
-
-    async fn from_request_parts(parts: &mut Parts, _: &Arc<Site>) -> Result<Self, Refused> {
-        let caller = parts.extensions.get::<Caller>().filter(|caller| !caller.name.is_empty());
-        let none = || {
-            Refused::new(
-                StatusCode::UNAUTHORIZED,
-                "what changes something takes a token: send `Authorization: Bearer TOKEN`; `cortado \
-                 init token` makes one",
-            )
-        };
-        caller.cloned().map(Self).ok_or_else(none)
-    }
 }
 
 /// Whether a `Host` is an address, or one of these names.

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Path, Query, State};
+use axum::extract::Path;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cortado_engine::csv::FormulaGuard;
@@ -18,17 +17,18 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus, ListedJob, Manifest, ResultFile};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::listing::{JobRow, Listing};
-use cortado_protocol::rights::{Caller, Role};
+use cortado_protocol::rights::Role;
 use cortado_report::{Job, Rejected};
 use cortado_sdk::streams::await_cancelled;
+use cortado_session::inside::Inside;
 use futures_util::{TryStreamExt, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::answer::{Answer, JSON, Problem, Refused};
 use crate::cache::SHORT;
-use crate::guard::Holder;
 use crate::site::Site;
+use crate::visit::{Holder, Params, Visit};
 
 /// Most jobs of a listing. Streams are found in it, so it has room for more jobs than a node keeps.
 const JOBS: usize = 50_000;
@@ -55,14 +55,14 @@ pub(crate) async fn fresh_states(site: &Arc<Site>) -> Result<Arc<Listing<ListedJ
     site.cache.job_states.fresh("states", all(Arc::clone(site))).await
 }
 
-/// Checks whether the caller may look at a job. Readers share answers; clients see only their own
-/// jobs.
-async fn look(site: &Site, caller: &Caller, job: JobId) -> Result<(), Refused> {
+/// Reads the id of a job, and checks whether the caller may look at it. Readers share answers; clients see only
+/// their own jobs.
+async fn seen_job(Visit { site, caller, .. }: &Visit, id: &str) -> Result<JobId, Refused> {
+    let job = job_id(id)?;
     if !matches!(caller.role, Role::Admin | Role::Reader) {
-        let inside = site.inside()?.acting_as(caller.clone());
-        inside.ask(ClientRequest::Status { job, wait_ms: 0 }).await?;
+        site.inside()?.acting_as(caller.clone()).ask(status_request(job)).await?;
     }
-    Ok(())
+    Ok(job)
 }
 
 /// Reads a job's id.
@@ -72,8 +72,13 @@ pub(crate) fn job_id(text: &str) -> Result<JobId, Refused> {
     Ok(JobId(id.as_u128()))
 }
 
-async fn status(site: &Site, job: JobId) -> Result<JobStatus, Refused> {
-    match site.ask(ClientRequest::Status { job, wait_ms: 0 }).await? {
+fn status_request(job: JobId) -> ClientRequest {
+    ClientRequest::Status { job, wait_ms: 0 }
+}
+
+/// Sends a request whose answer is the status of a job.
+async fn status(inside: &Inside, request: ClientRequest) -> Result<JobStatus, Refused> {
+    match inside.ask(request).await? {
         (ClientResponse::Status(status), _) => Ok(status),
         (other, _) => Err(Refused::unexpected(&other)),
     }
@@ -100,66 +105,37 @@ pub(crate) struct Named {
     (status = 200, body = [Job]),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
-pub(crate) async fn jobs(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let owned_site = Arc::clone(&site);
-    let question = site.question("jobs", &caller);
-    let ask = async move {
-        let all = owned_site.cache.jobs.get("jobs", SHORT, all(Arc::clone(&owned_site))).await?;
-        let sees = owned_site.sight(&caller).await?;
+pub(crate) async fn jobs(visit: Visit) -> Result<Response, Refused> {
+    let ask = |site: Arc<Site>, caller| async move {
+        let all = site.cache.jobs.get("jobs", SHORT, all(Arc::clone(&site))).await?;
+        let sees = site.sight(&caller).await?;
         let seen = all.jobs.iter().filter(|status| sees(status.job, &status.owner));
         Ok(Answer::json(&seen.map(Job::from).collect::<Vec<_>>()))
     };
-    site.answer(&question, &headers, ask).await
+    visit.answer(&visit.question("jobs"), ask).await
 }
 
 /// One job.
-#[utoipa::path(get, path = "/api/v1/jobs/{id}", tag = "jobs",
-    params(Named),
-    responses(
-        (status = 200, body = Job),
-        (status = 400, body = Problem, description = "no UUID"),
-        (status = 404, body = Problem, description = "there is no such job"),
-        (status = 503, body = Problem, description = "its coordinator does not answer"),
-    )
-)]
-pub(crate) async fn job(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    Path(Named { id }): Path<Named>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let id = job_id(&id)?;
-    look(&site, &caller, id).await?;
-    let owned_site = Arc::clone(&site);
-    let ask = async move { Ok(Answer::json(&Job::from(&status(&owned_site, id).await?))) };
-    site.answer(&format!("job {id}"), &headers, ask).await
+#[utoipa::path(get, path = "/api/v1/jobs/{id}", tag = "jobs", params(Named), responses(
+    (status = 200, body = Job),
+))]
+pub(crate) async fn job(visit: Visit, Path(named): Path<Named>) -> Result<Response, Refused> {
+    let id = seen_job(&visit, &named.id).await?;
+    let ask = |site: Arc<Site>, _| async move {
+        Ok(Answer::json(&Job::from(&status(site.inside()?, status_request(id)).await?)))
+    };
+    visit.answer(&format!("job {id}"), ask).await
 }
 
 /// Rejected rows of a job, at most 1,000 of each table.
-#[utoipa::path(get, path = "/api/v1/jobs/{id}/rejects", tag = "jobs",
-    params(Named),
-    responses(
-        (status = 200, body = [Rejected]),
-        (status = 400, body = Problem, description = "no UUID"),
-        (status = 404, body = Problem, description = "there is no such job"),
-        (status = 409, body = Problem, description = "the job has failed or was cancelled"),
-        (status = 503, body = Problem, description = "its coordinator does not answer"),
-    )
-)]
-pub(crate) async fn rejects(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    Path(Named { id }): Path<Named>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let job = job_id(&id)?;
-    look(&site, &caller, job).await?;
+#[utoipa::path(get, path = "/api/v1/jobs/{id}/rejects", tag = "jobs", params(Named), responses(
+    (status = 200, body = [Rejected]),
+    (status = 409, body = Problem, description = "the job has failed or was cancelled"),
+))]
+pub(crate) async fn rejects(visit: Visit, Path(named): Path<Named>) -> Result<Response, Refused> {
+    let (site, job) = (&visit.site, seen_job(&visit, &named.id).await?);
     let mut all = Vec::new();
-    for (table, files) in (0u16..).zip(&spec(&site, job).await?.0.tables) {
+    for (table, files) in (0u16..).zip(&spec(site, job).await?.0.tables) {
         match site.ask(ClientRequest::Rejects { job, table }).await? {
             (ClientResponse::Rejects(rejects), _) => {
                 all.extend(rejects.into_iter().map(|reject| Rejected::of(&files.name, reject)));
@@ -167,62 +143,39 @@ pub(crate) async fn rejects(
             (other, _) => return Err(Refused::unexpected(&other)),
         }
     }
-    Ok(Answer::json(&all).to(&headers))
+    Ok(Answer::json(&all).to(&visit.headers))
 }
 
 /// How long a cancellation waits for the end of a stream with views.
 const STREAM_END: Duration = Duration::from_secs(8);
 
 /// Cancels a job, and returns its state. A stream with views ends, and its views stay readable.
-#[utoipa::path(post, path = "/api/v1/jobs/{id}/cancel", tag = "jobs",
-    params(Named),
-    security(("token" = [])),
-    responses(
-        (status = 200, body = Job),
-        (status = 400, body = Problem, description = "no UUID"),
-        (status = 401, body = Problem, description = "no token"),
-        (status = 403, body = Problem, description = "the job belongs to another client"),
-        (status = 404, body = Problem, description = "there is no such job"),
-        (status = 503, body = Problem, description = "its coordinator does not answer"),
-    )
-)]
+#[utoipa::path(post, path = "/api/v1/jobs/{id}/cancel", tag = "jobs", params(Named), responses(
+    (status = 200, body = Job),
+    (status = 403, body = Problem, description = "the job belongs to another client"),
+))]
 pub(crate) async fn cancel(
-    State(site): State<Arc<Site>>,
-    Holder(caller): Holder,
+    Holder(Visit { site, caller, headers, .. }): Holder,
     Path(Named { id }): Path<Named>,
-    headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let id = job_id(&id)?;
     let inside = &site.inside()?.acting_as(caller);
-    let ask = |request| async move {
-        match inside.ask(request).await? {
-            (ClientResponse::Status(status), _) => Ok(status),
-            (other, _) => Err(Refused::unexpected(&other)),
-        }
-    };
-    let look = || ask(ClientRequest::Status { job: id, wait_ms: 0 });
-    let status = await_cancelled(ask(ClientRequest::Cancel(id)).await?, STREAM_END, look).await;
+    let cancelled = status(inside, ClientRequest::Cancel(id)).await?;
+    let status =
+        await_cancelled(cancelled, STREAM_END, || status(inside, status_request(id))).await;
     site.cache.job_changed();
     Ok(Answer::json(&Job::from(&status?)).to(&headers))
 }
 
 /// Deletes a job that has ended, with its result.
-#[utoipa::path(delete, path = "/api/v1/jobs/{id}", tag = "jobs",
-    params(Named),
-    security(("token" = [])),
-    responses(
-        (status = 204, description = "it is gone"),
-        (status = 400, body = Problem, description = "no UUID"),
-        (status = 401, body = Problem, description = "no token"),
-        (status = 403, body = Problem, description = "the job belongs to another client"),
-        (status = 404, body = Problem, description = "there is no such job"),
-        (status = 409, body = Problem, description = "the job has not ended, is a stream, or has stored rows"),
-        (status = 503, body = Problem, description = "too few members agree now"),
-    )
-)]
+#[utoipa::path(delete, path = "/api/v1/jobs/{id}", tag = "jobs", params(Named), responses(
+    (status = 204, description = "it is gone"),
+    (status = 403, body = Problem, description = "the job belongs to another client"),
+    (status = 409, body = Problem, description = "the job has not ended, is a stream, or has stored rows"),
+    (status = 503, body = Problem, description = "too few members agree now"),
+))]
 pub(crate) async fn delete(
-    State(site): State<Arc<Site>>,
-    Holder(caller): Holder,
+    Holder(Visit { site, caller, .. }): Holder,
     Path(Named { id }): Path<Named>,
 ) -> Result<StatusCode, Refused> {
     let id = job_id(&id)?;
@@ -255,22 +208,18 @@ pub(crate) struct Form {
     ),
     responses(
         (status = 200, body = String, content_type = "text/csv"),
-        (status = 400, body = Problem, description = "no UUID"),
         (status = 404, body = Problem, description = "there is no such job or file"),
         (status = 409, body = Problem, description = "the job has no result"),
-        (status = 503, body = Problem, description = "its coordinator does not answer"),
     )
 )]
 pub(crate) async fn result(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
+    visit: Visit,
     Path((id, name)): Path<(String, String)>,
-    form: Result<Query<Form>, QueryRejection>,
+    Params(Form { spreadsheet }): Params<Form>,
 ) -> Result<Response, Refused> {
-    let Query(Form { spreadsheet }) = form.map_err(|error| Refused::bad(error.body_text()))?;
-    let id = job_id(&id)?;
-    look(&site, &caller, id).await?;
-    let status = status(&site, id).await?;
+    let id = seen_job(&visit, &id).await?;
+    let Visit { site, caller, .. } = visit;
+    let status = status(site.inside()?, status_request(id)).await?;
     let Some(Manifest::Done { files, .. }) = &status.manifest else {
         let why = status.waits_for.as_deref().unwrap_or("it has none");
         let message = format!("job {id} has no result: {why}");

@@ -45,6 +45,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod visit;
 
 use std::io;
 use std::net::SocketAddr;

@@ -7,9 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Extension;
-use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue};
+use axum::http::HeaderValue;
 use axum::response::Response;
 use cortado_protocol::rights::Caller;
 use prometheus_client::encoding::prometheus_text;
@@ -19,6 +17,7 @@ use crate::answer::{Answer, Refused};
 use crate::datasets::disk::DiskSpace;
 use crate::node::{Metrics, Started};
 use crate::site::Site;
+use crate::visit::Visit;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 /// Time limit for the metrics of the disk; without them, the others are still sent.
@@ -28,23 +27,15 @@ const PATIENCE: Duration = Duration::from_secs(1);
 #[utoipa::path(get, path = "/metrics", tag = "node", security((), ("token" = [])), responses(
     (status = 200, body = String, content_type = "text/plain"),
 ))]
-pub(crate) async fn metrics(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let owned_site = Arc::clone(&site);
-    let question = site.question("metrics", &caller);
-    let ask = async move { Ok(Answer::new(TEXT, text(&owned_site, &caller).await.into())) };
-    site.answer(&question, &headers, ask).await
+pub(crate) async fn metrics(visit: Visit) -> Result<Response, Refused> {
+    visit.answer(&visit.question("metrics"), text).await
 }
 
-async fn text(site: &Site, caller: &Caller) -> String {
-    let Metrics { meters, node: mut sheet, process } = site.monitor.metrics(caller).await;
-    let help = "Open HTTP connections";
-    sheet.one("http_connections", help, site.places.taken() as u64);
+async fn text(site: Arc<Site>, caller: Caller) -> Result<Answer, Refused> {
+    let Metrics { meters, node: mut sheet, process } = site.monitor.metrics(&caller).await;
+    sheet.one("http_connections", "Open HTTP connections", site.places.taken());
     let help = "How many HTTP connections may be open";
-    sheet.one("http_connections_limit", help, site.places.limit as u64);
+    sheet.one("http_connections_limit", help, site.places.limit);
     if let Some(started) = site.parts() {
         disk(started, &mut sheet).await;
     }
@@ -55,7 +46,7 @@ async fn text(site: &Site, caller: &Caller) -> String {
         // Writing to memory does not fail.
         let _ = prometheus_text::encode(&mut text, registry);
     }
-    text
+    Ok(Answer::new(TEXT, text.into()))
 }
 
 async fn disk(started: &Started, sheet: &mut Sheet) {

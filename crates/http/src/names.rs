@@ -23,6 +23,7 @@ use cortado_session::{Options, OwnFiles, Session, StreamRights};
 use crate::answer::Refused;
 use crate::jobs;
 use crate::site::Site;
+use crate::visit::Visit;
 
 /// Who asks for a stream.
 #[derive(Clone, Copy)]
@@ -44,12 +45,11 @@ pub(crate) enum Purpose<'p> {
 
 /// The job of a stream, if the caller may use it so.
 pub(crate) async fn find(
-    site: &Arc<Site>,
-    caller: &Caller,
+    visit: &Visit,
     name: &str,
     purpose: Purpose<'_>,
 ) -> Result<JobId, Refused> {
-    Ok(listed(site, Asker::Caller(caller, purpose), name).await?.job)
+    Ok(listed(&visit.site, Asker::Caller(&visit.caller, purpose), name).await?.job)
 }
 
 /// The stream with a name.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use cortado_membership::View;
 use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
-use cortado_protocol::client::ClientResponse;
+use cortado_protocol::event::Event;
 use cortado_protocol::rights::Caller;
 use cortado_session::inside::Node;
 use futures_util::future::BoxFuture;
@@ -75,8 +75,8 @@ pub trait Monitor: Send + Sync {
     /// Why the node does not serve; `None` if it does.
     fn trouble(&self) -> BoxFuture<'_, Option<String>>;
 
-    /// The node's events after a number, as [`ClientResponse::Log`]. Waits for one up to `wait`.
-    fn events(&self, boot: u64, after: u64, wait: Duration) -> BoxFuture<'_, ClientResponse>;
+    /// The node's boot, and its events after a number. Waits for one up to `wait`.
+    fn events(&self, boot: u64, after: u64, wait: Duration) -> BoxFuture<'_, (u64, Vec<Event>)>;
 
     /// The metrics that the caller may see.
     fn metrics<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Metrics<'a>>;

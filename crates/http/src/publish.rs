@@ -10,20 +10,16 @@ pub(crate) mod product_routes;
 mod receipt;
 mod request;
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Path, Query, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::extract::Path;
+use axum::http::StatusCode;
 use axum::response::Response;
 use cortado_protocol::rights::Role;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::answer::{Problem, Refused};
-use crate::guard::Holder;
-use crate::site::{Shown, Site};
+use crate::visit::{Params, Visit};
 use receipt::{Receipt, StrictProblem};
 use request::Order;
 
@@ -57,13 +53,10 @@ pub(crate) struct How {
         (Object = "application/cloudevents+json"),
         ([Object] = "application/cloudevents-batch+json"),
     )),
-    security(("token" = [])),
     responses(
         (status = 200, body = Receipt, description = "all events are durable and valid"),
         (status = 400, body = StrictProblem, description = "no JSON object, a damaged body, a wrong parameter or header, or an invalid event in a strict request"),
-        (status = 401, body = Problem, description = "no token"),
         (status = 403, body = Problem, description = "the token may not post to this stream"),
-        (status = 404, body = Problem, description = "there is no such stream"),
         (status = 408, body = Problem, description = "the body came too slowly"),
         (status = 409, body = Problem, description = "the stream has ended, or is to end"),
         (status = 413, body = Problem, description = "more than the node takes: by default 16 MiB, before and after decompression, and 262,144 events"),
@@ -73,21 +66,18 @@ pub(crate) struct How {
     )
 )]
 pub(crate) async fn events(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Extension(token): Extension<Shown>,
+    visit: Visit,
     Path(name): Path<String>,
-    how: Result<Query<How>, QueryRejection>,
-    headers: HeaderMap,
+    how: Result<Params<How>, Refused>,
     body: Body,
 ) -> Result<Response, Refused> {
-    let order = holder.and_then(|Holder(caller)| {
-        if caller.role == Role::Publisher && !site.streams_of(&token).contains(&name) {
+    let order = visit.holder().and_then(|caller| {
+        if caller.role == Role::Publisher && !visit.site.streams_of(&visit.token).contains(&name) {
             let message = "this token does not post to a stream of this name: `cortado tokens` shows its streams";
             return Err(Refused::new(StatusCode::FORBIDDEN, message));
         }
-        let Query(How { backfill, strict }) = how.map_err(|error| Refused::bad(error.body_text()))?;
-        Ok(Order { caller, stream: name, backfill, is_strict: strict, product: None })
+        let Params(How { backfill, strict }) = how?;
+        Ok(Order { stream: name, backfill, is_strict: strict, product: None })
     });
-    request::serve(&site, order, &headers, body).await
+    request::serve(&visit, order, body).await
 }

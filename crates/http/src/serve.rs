@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use cortado_postgres::Socket;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
@@ -124,11 +125,24 @@ pub(crate) async fn http(
     router: Router,
     certificate: Option<Arc<Certificate>>,
 ) {
-    let Some(certificate) = certificate else { return serve(stream, from, router).await };
-    match tokio::time::timeout(HEAD, TlsAcceptor::from(certificate.config()).accept(stream)).await {
-        Ok(Ok(stream)) => serve(stream, from, router).await,
-        Ok(Err(error)) => tracing::debug!(%from, %error, "no TLS with a client of HTTP"),
-        Err(_) => {}
+    let socket: Box<dyn Socket> = match certificate {
+        None => Box::new(stream),
+        Some(tls) => match timeout(HEAD, TlsAcceptor::from(tls.config()).accept(stream)).await {
+            Ok(Ok(stream)) => Box::new(stream),
+            Ok(Err(error)) => return tracing::debug!(%from, %error, "no TLS with a client of HTTP"),
+            Err(_) => return,
+        },
+    };
+    let service = router.map_request(move |mut request: hyper::Request<hyper::body::Incoming>| {
+        request.extensions_mut().insert(ConnectInfo(from));
+        request.map(axum::body::Body::new)
+    });
+    let mut connection = http1::Builder::new();
+    connection.timer(TokioTimer::new()).header_read_timeout(HEAD).max_buf_size(BUFFER);
+    let served =
+        connection.serve_connection(TokioIo::new(socket), TowerToHyperService::new(service));
+    if let Err(error) = served.await {
+        tracing::debug!(%from, %error, "an HTTP connection ended");
     }
 }
 
@@ -148,21 +162,4 @@ fn prepare(stream: &TcpStream, patience: Duration) {
     let socket = socket2::SockRef::from(stream);
     let _ = socket.set_tcp_user_timeout(Some(patience));
     let _ = socket.set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(4 * UNACKNOWLEDGED));
-}
-
-async fn serve<S>(stream: S, from: SocketAddr, router: Router)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let service = router.map_request(move |mut request: hyper::Request<hyper::body::Incoming>| {
-        request.extensions_mut().insert(ConnectInfo(from));
-        request.map(axum::body::Body::new)
-    });
-    let mut connection = http1::Builder::new();
-    connection.timer(TokioTimer::new()).header_read_timeout(HEAD).max_buf_size(BUFFER);
-    let served =
-        connection.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
-    if let Err(error) = served.await {
-        tracing::debug!(%from, %error, "an HTTP connection ended");
-    }
 }

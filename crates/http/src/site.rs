@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::Response;
+use axum::http::StatusCode;
 use bytes::Bytes;
 use cortado_membership::View;
 use cortado_postgres::Cancellers;
@@ -22,8 +21,8 @@ use ring::digest::{SHA256, digest};
 use tokio::sync::{SetOnce, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::answer::{Answer, Refused};
-use crate::cache::{Cache, SHORT};
+use crate::answer::Refused;
+use crate::cache::Cache;
 use crate::claim::Claim;
 use crate::datasets::store::Datasets;
 use crate::feeds::Feeds;
@@ -173,17 +172,6 @@ impl Site {
         })
     }
 
-    /// The key of a question in the caches. It contains the client, because clients see only their own
-    /// jobs.
-    pub(crate) fn question(&self, question: &str, caller: &Caller) -> String {
-        match caller.role {
-            Role::Client => format!("{question} of {}", caller.name),
-            Role::Member => format!("{question} of the member {}", caller.name),
-            Role::Publisher => format!("{question} of a publisher"),
-            Role::Reader | Role::Admin => question.to_owned(),
-        }
-    }
-
     /// The tokens. No new list arrives while this is held.
     pub(crate) fn access(&self) -> Result<watch::Ref<'_, Access>, Refused> {
         Ok(self.start()?.parts.access.borrow())
@@ -250,16 +238,6 @@ impl Site {
             revoked = access.wait_for(|access| access.token(id).is_none()) => revoked.is_ok(),
             Some(()) = OptionFuture::from(expiry.map(expired)) => true,
         }
-    }
-
-    /// The answer to a question. Requests soon after each other share it.
-    pub(crate) async fn answer(
-        &self,
-        question: &str,
-        headers: &HeaderMap,
-        ask: impl Future<Output = Result<Answer, Refused>> + Send + 'static,
-    ) -> Result<Response, Refused> {
-        Ok(self.cache.answers.get(question, SHORT, ask).await?.to(headers))
     }
 
     /// The HTTP addresses of members.

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Path, Query, State};
+use axum::extract::Path;
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::JobId;
@@ -28,7 +27,8 @@ use crate::answer::{Answer, Problem, Refused};
 use crate::feed::{Item, Sent, latest, rows};
 use crate::names::{Purpose, find, rights_of};
 use crate::reader::Reader;
-use crate::site::{Shown, Site};
+use crate::site::Site;
+use crate::visit::{Params, Visit};
 use crate::{cache, jobs};
 
 /// The name and the id of the last server-sent event.
@@ -86,32 +86,25 @@ async fn outputs(
 }
 
 /// How long the list of a client waits for its grants.
-const GRANTS_TIME: std::time::Duration = std::time::Duration::from_secs(2);
+const GRANTS_TIME: Duration = Duration::from_secs(2);
 
 /// The streams, by name, with their outputs.
 #[utoipa::path(get, path = "/api/v1/streams", tag = "streams", responses(
     (status = 200, body = [StreamName]),
     (status = 503, body = Problem, description = "the node reads its log, or stops"),
 ))]
-pub(crate) async fn streams(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let owned_site = Arc::clone(&site);
-    let question = site.question("streams", &caller);
-    let ask = async move {
-        let mut all = seen_streams(&owned_site, &caller).await?;
+pub(crate) async fn streams(visit: Visit) -> Result<Response, Refused> {
+    let ask = |site, caller| async move {
+        let mut all = seen_streams(&site, &caller).await?;
         for stream in &mut all {
             // If the stream does not answer now, its outputs are not known.
-            (stream.outputs, stream.views) =
-                outputs(&owned_site, stream.job).await.unwrap_or_default();
+            (stream.outputs, stream.views) = outputs(&site, stream.job).await.unwrap_or_default();
         }
-        all.extend(granted_streams(&owned_site, &caller, &all).await?);
+        all.extend(granted_streams(&site, &caller, &all).await?);
         all.sort_by(|a, b| a.stream.cmp(&b.stream));
         Ok(Answer::json(&all))
     };
-    site.answer(&question, &headers, ask).await
+    visit.answer(&visit.question("streams"), ask).await
 }
 
 /// The streams that only grants show to a caller, with the outputs that it may read.
@@ -166,24 +159,15 @@ pub(crate) async fn seen_streams(
     params(("name" = String, Path, description = "its name")),
     responses(
         (status = 200, body = Stream),
-        (status = 404, body = Problem, description = "there is no such stream"),
-        (status = 409, body = Problem, description = "it was cancelled"),
-        (status = 503, body = Problem, description = "its coordinator does not answer yet"),
     )
 )]
-pub(crate) async fn status(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    Path(name): Path<String>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let job = find(&site, &caller, &name, Purpose::Look).await?;
-    let owned_site = Arc::clone(&site);
-    let ask = async move {
-        let stream = Stream::new(&name, job, &status_of(&owned_site, job).await?);
-        Ok(Answer::json(&stream.with_views(views(&owned_site, job).await?)))
+pub(crate) async fn status(visit: Visit, Path(name): Path<String>) -> Result<Response, Refused> {
+    let job = find(&visit, &name, Purpose::Look).await?;
+    let ask = |site: Arc<Site>, _| async move {
+        let stream = Stream::new(&name, job, &status_of(&site, job).await?);
+        Ok(Answer::json(&stream.with_views(views(&site, job).await?)))
     };
-    site.answer(&format!("status {job}"), &headers, ask).await
+    visit.answer(&format!("status {job}"), ask).await
 }
 
 /// Which metrics are wanted.
@@ -206,26 +190,20 @@ pub(crate) struct MetricsQuery {
         (status = 200, body = [Object]),
         (status = 400, body = Problem, description = "a parameter is wrong"),
         (status = 404, body = Problem, description = "there is no such stream, or it has no such output"),
-        (status = 409, body = Problem, description = "it was cancelled"),
-        (status = 503, body = Problem, description = "its coordinator does not answer yet"),
     )
 )]
 pub(crate) async fn metrics(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
+    visit: Visit,
     Path(name): Path<String>,
-    wanted: Result<Query<MetricsQuery>, QueryRejection>,
-    headers: HeaderMap,
+    Params(MetricsQuery { region, date, source }): Params<MetricsQuery>,
 ) -> Result<Response, Refused> {
-    let Query(MetricsQuery { region, date, source }) =
-        wanted.map_err(|error| Refused::bad(error.body_text()))?;
-    let job = find(&site, &caller, &name, Purpose::Look).await?;
-    let ask = metric_rows(Arc::clone(&site), job);
-    let all = site.cache.metrics.get(&job.to_string(), cache::SHORT, ask).await?;
+    let job = find(&visit, &name, Purpose::Look).await?;
+    let ask = metric_rows(Arc::clone(&visit.site), job);
+    let all = visit.site.cache.metrics.get(&job.to_string(), cache::SHORT, ask).await?;
     let fields = [("region", region), ("date", date)];
     let fields = fields.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
     let wanted = MetricFilter { fields: fields.collect(), source };
-    Ok(Answer::json(&latest_metrics(all.iter().cloned(), &wanted)).to(&headers))
+    Ok(Answer::json(&latest_metrics(all.iter().cloned(), &wanted)).to(&visit.headers))
 }
 
 /// All metrics in their last revision. As long as there are requests from time to time, only new
@@ -269,17 +247,14 @@ pub(crate) struct Dead {
     responses(
         (status = 200, body = Dead),
         (status = 404, body = Problem, description = "there is no such stream or dead letter"),
-        (status = 409, body = Problem, description = "it was cancelled"),
-        (status = 503, body = Problem, description = "its coordinator does not answer yet"),
     )
 )]
 pub(crate) async fn dead(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
+    visit: Visit,
     Path((name, id)): Path<(String, String)>,
-    headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let job = find(&site, &caller, &name, Purpose::Look).await?;
+    let job = find(&visit, &name, Purpose::Look).await?;
+    let Visit { site, caller, headers, .. } = visit;
     let place = Place::from_text(&id);
     let place =
         place.ok_or_else(|| Refused::not_found(format!("there is no dead letter '{id}'")))?;
@@ -328,19 +303,15 @@ pub(crate) struct From {
         (status = 400, body = Problem, description = "a parameter is wrong"),
         (status = 404, body = Problem, description = "there is no such stream or output"),
         (status = 409, body = Problem, description = "the stream was cancelled"),
-        (status = 503, body = Problem, description = "its coordinator does not answer yet"),
     )
 )]
 pub(crate) async fn output(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    Extension(token): Extension<Shown>,
+    visit: Visit,
     Path((name, output)): Path<(String, String)>,
-    from: Result<Query<From>, QueryRejection>,
-    headers: HeaderMap,
+    Params(from): Params<From>,
 ) -> Result<Response, Refused> {
-    let Query(from) = from.map_err(|error| Refused::bad(error.body_text()))?;
-    let job = find(&site, &caller, &name, Purpose::Output(&output)).await?;
+    let (site, headers) = (Arc::clone(&visit.site), &visit.headers);
+    let job = find(&visit, &name, Purpose::Output(&output)).await?;
     let (outputs, _) = outputs(&site, job).await?;
     if !outputs.contains(&output) {
         let names = outputs.join(", ");
@@ -362,11 +333,11 @@ pub(crate) async fn output(
     let accepts =
         |value: &HeaderValue| value.to_str().is_ok_and(|v| v.contains("text/event-stream"));
     if headers.get_all(ACCEPT).iter().any(accepts) {
-        let (owned_site, followed) = (Arc::clone(&site), output.clone());
+        let followed = output.clone();
         let revoked = async move {
             tokio::select! {
-                _ = owned_site.until_revoked(&token) => {}
-                () = until_refused(&owned_site, &caller, (&name, job), &followed) => {}
+                _ = visit.site.until_revoked(&visit.token) => {}
+                () = until_refused(&visit, &name, job, &followed) => {}
             }
         };
         return live(&site, revoked, job, output, after, from.brief);
@@ -380,21 +351,15 @@ pub(crate) async fn output(
 }
 
 /// Ends when a client or a member has no right to an output any more.
-async fn until_refused(
-    site: &Arc<Site>,
-    caller: &Caller,
-    (name, job): (&str, JobId),
-    output: &str,
-) {
+async fn until_refused(visit: &Visit, name: &str, job: JobId, output: &str) {
+    let Visit { site, caller, .. } = visit;
     if matches!(caller.role, Role::Admin | Role::Reader) {
         return std::future::pending().await;
     }
     let is_allowed = || async {
         // An owner also follows a stream that is renamed, and needs no majority.
         site.local_rights(caller).await.is_ok_and(|rights| rights.owns(job) == Some(true))
-            || find(site, caller, name, Purpose::Output(output))
-                .await
-                .is_ok_and(|found| found == job)
+            || find(visit, name, Purpose::Output(output)).await.is_ok_and(|found| found == job)
     };
     loop {
         tokio::time::sleep(RECHECK).await;

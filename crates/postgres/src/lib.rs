@@ -24,4 +24,4 @@ pub use self::host::{Held, Host};
 pub use self::login::{Login, greet};
 pub use self::password::{Credential, Tokens};
 pub use self::tls::Tls;
-pub use self::wire::IDLE_TIME;
+pub use self::wire::{IDLE_TIME, Socket};

@@ -28,7 +28,8 @@ pub(crate) const LOGIN_BYTES: usize = 4 << 10;
 /// The kind of a message, and its length.
 pub(crate) const HEAD_BYTES: usize = 5;
 
-pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+/// A connection with or without TLS.
+pub trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
 

@@ -3,20 +3,17 @@
 
 use std::sync::Arc;
 
-use axum::extract::{FromRequestParts, Query};
 use axum::http::StatusCode;
-use axum::http::request::Parts;
 use cortado_protocol::rights::Right;
 use serde::Deserialize;
-use utoipa::{IntoParams, IntoResponses};
+use utoipa::IntoParams;
 
 use super::disk::on_disk;
 use super::folder::{Dataset, DatasetFile};
 use super::locks::FileLock;
 use super::store::Datasets;
-use crate::answer::{Problem, Refused};
-use crate::guard::Holder;
-use crate::site::Site;
+use crate::answer::Refused;
+use crate::visit::Visit;
 
 /// The client and the dataset of a request.
 pub(super) struct Asked {
@@ -25,14 +22,10 @@ pub(super) struct Asked {
 }
 
 impl Asked {
-    pub(super) fn new(
-        site: &Site,
-        holder: Result<Holder, Refused>,
-        name: &str,
-    ) -> Result<Self, Refused> {
-        let Holder(caller) = holder?;
+    pub(super) fn new(visit: &Visit, name: &str) -> Result<Self, Refused> {
+        let caller = visit.holder()?;
         caller.may(Right::Submit)?;
-        let datasets = site.datasets()?;
+        let datasets = visit.site.datasets()?;
         let dataset = Dataset::new(&datasets.root, &caller.name, name)?;
         Ok(Self { datasets, dataset })
     }
@@ -76,25 +69,6 @@ impl Asked {
     }
 }
 
-/// The reasons for which any request about datasets may be refused. This type is only used for the
-/// description.
-#[derive(IntoResponses)]
-#[expect(dead_code, reason = "requests are refused with `Refused`, which has any status")]
-pub(crate) enum Refusals {
-    /// a name or a header is wrong
-    #[response(status = 400)]
-    Wrong(Problem),
-    /// no token
-    #[response(status = 401)]
-    Unknown(Problem),
-    /// a reader has no datasets
-    #[response(status = 403)]
-    Reader(Problem),
-    /// the node reads its log
-    #[response(status = 503)]
-    Starting(Problem),
-}
-
 /// Which dataset is meant.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
@@ -104,21 +78,11 @@ pub(crate) struct Named {
 }
 
 /// Which upload of a file is meant.
-#[derive(Clone, Deserialize, IntoParams)]
+#[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct UploadNamed {
     /// The id in the `Location` of a created upload; without it, the file's newest version.
     pub(super) upload: Option<String>,
-}
-
-impl<S: Sync> FromRequestParts<S> for UploadNamed {
-    type Rejection = Refused;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Refused> {
-        let Query(named) =
-            Query::try_from_uri(&parts.uri).map_err(|error| Refused::bad(error.body_text()))?;
-        Ok(named)
-    }
 }
 
 /// Which file is meant.

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use axum::http::StatusCode;
+use tokio::sync::oneshot;
 
 use crate::answer::Refused;
 
@@ -12,7 +13,11 @@ pub(super) async fn on_disk<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, Refused> {
     let stops = |_| Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
-    Ok(tokio::task::spawn_blocking(work).await.map_err(stops)??)
+    let (done, outcome) = oneshot::channel();
+    // Boxed, so that the runtime's task is compiled once for all callers.
+    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(done.send(work())));
+    tokio::task::spawn_blocking(work);
+    Ok(outcome.await.map_err(stops)??)
 }
 
 /// The space of the disk where a folder is, in bytes.

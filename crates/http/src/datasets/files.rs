@@ -1,26 +1,24 @@
 //! Datasets and their files, a request each.
 
 use std::io;
-use std::sync::Arc;
 use std::time::SystemTime;
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_LENGTH;
-use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use cortado_protocol::rights::Right;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::asked::{Asked, FileNamed, Named, Refusals, UploadNamed};
+use super::asked::{Asked, FileNamed, Named, UploadNamed};
 use super::disk::on_disk;
 use super::folder::{self, Dataset, FileReport, KEPT, Reader};
 use super::{receiving, tus};
 use crate::answer::{Answer, Problem, Refused};
 use crate::body;
-use crate::guard::Holder;
-use crate::site::Site;
+use crate::visit::{Holder, Params, Visit};
 
 /// A dataset on this node.
 #[derive(Serialize, ToSchema)]
@@ -48,15 +46,11 @@ impl DatasetReport {
 #[utoipa::path(get, path = "/api/v1/datasets", tag = "datasets",
     security(("token" = [])),
     responses(
-        Refusals,
         (status = 200, body = [DatasetReport]),
     )
 )]
-pub(crate) async fn all(
-    State(site): State<Arc<Site>>,
-    Holder(caller): Holder,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
+pub(crate) async fn all(Holder(visit): Holder) -> Result<Response, Refused> {
+    let Visit { site, caller, headers, .. } = visit;
     caller.may(Right::Submit)?;
     let root = site.datasets()?.root.clone();
     let all = move || {
@@ -71,39 +65,24 @@ pub(crate) async fn all(
     params(Named),
     security(("token" = [])),
     responses(
-        Refusals,
         (status = 200, body = DatasetReport),
         (status = 404, body = Problem, description = "there is no such dataset on this node"),
     )
 )]
-pub(crate) async fn one(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Path(Named { name }): Path<Named>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let asked = Asked::new(&site, holder, &name)?.existing()?;
+pub(crate) async fn one(visit: Visit, Path(named): Path<Named>) -> Result<Response, Refused> {
+    let asked = Asked::new(&visit, &named.name)?.existing()?;
     let report = on_disk(move || DatasetReport::of(asked.dataset)).await?;
-    Ok(Answer::json(&report).to(&headers))
+    Ok(Answer::json(&report).to(&visit.headers))
 }
 
 /// Deletes a dataset with its files.
-#[utoipa::path(delete, path = "/api/v1/datasets/{name}", tag = "datasets",
-    params(Named),
-    security(("token" = [])),
-    responses(
-        Refusals,
-        (status = 204, description = "it is gone"),
-        (status = 404, body = Problem, description = "there is no such dataset on this node"),
-        (status = 409, body = Problem, description = "a job reads it"),
-    )
-)]
-pub(crate) async fn delete(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Path(Named { name }): Path<Named>,
-) -> Result<StatusCode, Refused> {
-    let asked = Asked::new(&site, holder, &name)?.existing()?;
+#[utoipa::path(delete, path = "/api/v1/datasets/{name}", tag = "datasets", params(Named), responses(
+    (status = 204, description = "it is gone"),
+    (status = 404, body = Problem, description = "there is no such dataset on this node"),
+    (status = 409, body = Problem, description = "a job reads it"),
+))]
+pub(crate) async fn delete(visit: Visit, Path(named): Path<Named>) -> Result<StatusCode, Refused> {
+    let asked = Asked::new(&visit, &named.name)?.existing()?;
     asked.is_free().await?;
     on_disk(move || std::fs::remove_dir_all(asked.dataset.path)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -114,9 +93,7 @@ pub(crate) async fn delete(
 #[utoipa::path(put, path = "/api/v1/datasets/{name}/{path}", tag = "datasets",
     params(FileNamed),
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    security(("token" = [])),
     responses(
-        Refusals,
         (status = 204, description = "it is on this node's disk"),
         (status = 408, body = Problem, description = "nothing came for 30 s"),
         (status = 409, body = Problem, description = "a job reads the dataset"),
@@ -126,35 +103,25 @@ pub(crate) async fn delete(
     )
 )]
 pub(crate) async fn put(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Path(FileNamed { name, path }): Path<FileNamed>,
-    headers: HeaderMap,
+    visit: Visit,
+    Path(file): Path<FileNamed>,
     mut body: Body,
 ) -> Result<StatusCode, Refused> {
-    let taken = async {
-        let asked = Asked::new(&site, holder, &name)?;
-        take(&asked, &path, &headers, &mut body).await
-    };
-    let taken = taken.await;
+    let taken = take(&visit, &file, &mut body).await;
     if taken.is_err() {
         body::drop_rest(&mut body).await;
     }
     taken.map(|()| StatusCode::NO_CONTENT)
 }
 
-async fn take(
-    asked: &Asked,
-    path: &str,
-    headers: &HeaderMap,
-    body: &mut Body,
-) -> Result<(), Refused> {
-    let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-    let Some(length) = length else {
+async fn take(visit: &Visit, file: &FileNamed, body: &mut Body) -> Result<(), Refused> {
+    let asked = Asked::new(visit, &file.name)?;
+    let length = visit.headers.get(CONTENT_LENGTH);
+    let Some(length) = length.and_then(|length| length.to_str().ok()?.parse().ok()) else {
         let message = "the length of the file is missing: send a file, not a pipe";
         return Err(Refused::new(StatusCode::LENGTH_REQUIRED, message));
     };
-    let (place, held) = asked.change(path).await?;
+    let (place, held) = asked.change(&file.path).await?;
     asked.check_room(length).await?;
     let target = place.clone();
     let stored = on_disk(move || target.create(length)).await?;
@@ -167,9 +134,7 @@ async fn take(
 /// Deletes a file.
 #[utoipa::path(delete, path = "/api/v1/datasets/{name}/{path}", tag = "datasets",
     params(FileNamed, UploadNamed),
-    security(("token" = [])),
     responses(
-        Refusals,
         (status = 204, description = "it is gone"),
         (status = 404, body = Problem, description = "there is no such file or upload on this node"),
         (status = 409, body = Problem, description = "a job reads the dataset"),
@@ -177,14 +142,12 @@ async fn take(
     )
 )]
 pub(crate) async fn remove(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
+    visit: Visit,
     Path(file): Path<FileNamed>,
-    named: UploadNamed,
-    headers: HeaderMap,
+    Params(named): Params<UploadNamed>,
 ) -> Result<StatusCode, Refused> {
-    let asked = Asked::new(&site, holder, &file.name)?;
-    tus::check_version(&headers)?;
+    let asked = Asked::new(&visit, &file.name)?;
+    tus::check_version(&visit.headers)?;
     // The plain URL deletes the file, whatever upload it belongs to.
     let is_upload = named.upload.is_some();
     if is_upload {

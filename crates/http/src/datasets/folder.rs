@@ -221,9 +221,9 @@ impl Dataset {
     /// A sentence about a file that has not arrived as a whole, if there is one.
     pub(super) fn incomplete(&self) -> io::Result<Option<String>> {
         let part = self.files()?.0.into_iter().find(|file| file.received < file.bytes);
-        Ok(part.map(|FileReport { name, bytes, received }| {
-format!("{received} of {bytes} bytes of {name} have arrived: send the rest first, or delete it")
-}))
+        let Some(FileReport { name, bytes, received }) = part else { return Ok(None) };
+        let advice = "send the rest first, or delete it";
+        Ok(Some(format!("{received} of {bytes} bytes of {name} have arrived: {advice}")))
     }
 
     /// Its files, and the time of the last change.

@@ -39,20 +39,12 @@ const AHEAD: usize = 2;
 /// What the process has to read.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Question {
-    /// The files that a plan names in a folder, and the options that the plan leaves open: [`Files`].
-    Files {
-        /// The folder.
-        folder: PathBuf,
-        /// The plan's text.
-        plan: String,
-        /// The rules that the job will have.
-        rules: Rules,
-    },
+    /// The files that a new plan names in a folder, and the options that the plan leaves open: [`Files`].
+    Files { folder: PathBuf, plan: String },
     /// How the files of a pattern are written, and their columns: [`cortado_dataset::Discovered`].
     Columns {
-        /// The folder.
         folder: PathBuf,
-        /// The pattern below it.
+        /// The pattern below the folder.
         pattern: String,
         /// What the client says about the files, as TOML.
         options: String,
@@ -62,23 +54,9 @@ pub(super) enum Question {
         depth: Depth,
     },
     /// The [`TableFiles`] of each table of a plan that leaves no option open.
-    Tables {
-        /// The folder.
-        folder: PathBuf,
-        /// The plan's text.
-        plan: String,
-    },
+    Tables { folder: PathBuf, plan: String },
     /// The batches of some tables of a job.
-    Batches {
-        /// The folder.
-        folder: PathBuf,
-        /// The job.
-        spec: Box<JobSpec>,
-        /// Its rules.
-        rules: Rules,
-        /// The tables.
-        tables: Vec<u16>,
-    },
+    Batches { folder: PathBuf, spec: Box<JobSpec>, rules: Rules, tables: Vec<u16> },
 }
 
 /// A message of the process.
@@ -269,7 +247,7 @@ pub fn read_dataset() -> io::Result<()> {
     let question = frame::from_postcard::<Question>(&question)
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
     let last = match question {
-        Question::Files { folder, plan, rules } => tell_found(files(&folder, &plan, rules)),
+        Question::Files { folder, plan } => tell_found(files(&folder, &plan)),
         Question::Columns { folder, pattern, options, types, depth } => {
             let options = options.parse().map_err(io::Error::other)?;
             let found = cortado_dataset::discover(&folder, &pattern, &options, &types, depth);
@@ -310,7 +288,7 @@ fn tell_found(found: Result<impl Serialize, Told>) -> io::Result<Told> {
     }
 }
 
-fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
+fn files(folder: &Path, text: &str) -> Result<Files, Told> {
     if StreamPlan::is_stream(text) {
         return Err(Told::Failed("this is the plan of a stream: `cortado events start`".into()));
     }
@@ -318,7 +296,7 @@ fn files(folder: &Path, text: &str, rules: Rules) -> Result<Files, Told> {
         let wrong = |error: cortado_engine::PlanError| {
             Told::Failed(format!("line {} of the plan: {}", error.line, error.message))
         };
-        Plan::parse(text).map(|plan| plan.under(rules)).map_err(wrong)
+        Plan::parse(text).map(|plan| plan.under(Rules::NEWEST)).map_err(wrong)
     };
     let wrong = |error: cortado_dataset::Error| failed(folder, &error);
     let sniffed = sniff(folder, &parse(text)?).map_err(wrong)?;

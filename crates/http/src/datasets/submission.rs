@@ -1,17 +1,12 @@
 //! Submits jobs that read a dataset of this node.
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
 use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use cortado_protocol::JobId;
-use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::JobSpec;
+use cortado_protocol::{JobId, Rules};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -20,8 +15,7 @@ use super::disk::on_disk;
 use super::reading::{Files, Question};
 use super::sending::Sending;
 use crate::answer::{Answer, Problem, Refused};
-use crate::guard::Holder;
-use crate::site::Site;
+use crate::visit::{Params, Visit};
 use crate::{body, jobs};
 
 /// What the job reads, and how.
@@ -55,11 +49,9 @@ pub(crate) struct Submitted {
 #[utoipa::path(post, path = "/api/v1/jobs", tag = "jobs",
     params(What),
     request_body(content = String, content_type = "application/toml"),
-    security(("token" = [])),
     responses(
         (status = 201, body = Submitted, description = "`Location` is the job"),
         (status = 400, body = Problem, description = "the plan or the files have a mistake"),
-        (status = 401, body = Problem, description = "no token"),
         (status = 403, body = Problem, description = "a reader submits no jobs"),
         (status = 404, body = Problem, description = "there is no such dataset on this node"),
         (status = 408, body = Problem, description = "the body came too slowly"),
@@ -69,13 +61,11 @@ pub(crate) struct Submitted {
     )
 )]
 pub(crate) async fn submit(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    what: Result<Query<What>, QueryRejection>,
-    headers: HeaderMap,
+    visit: Visit,
+    what: Result<Params<What>, Refused>,
     mut body: Body,
 ) -> Result<Response, Refused> {
-    let submitted = begin(&site, holder, what, &headers, &mut body).await;
+    let submitted = begin(&visit, what, &mut body).await;
     if submitted.is_err() {
         body::drop_rest(&mut body).await;
     }
@@ -86,17 +76,12 @@ pub(crate) async fn submit(
 }
 
 async fn begin(
-    site: &Site,
-    holder: Result<Holder, Refused>,
-    what: Result<Query<What>, QueryRejection>,
-    headers: &HeaderMap,
+    visit: &Visit,
+    what: Result<Params<What>, Refused>,
     body: &mut Body,
 ) -> Result<Submitted, Refused> {
-    let Query(What { dataset, plan, job }) =
-        what.map_err(|error| Refused::bad(error.body_text()))?;
-    let Holder(caller) = holder?;
-    let Asked { datasets, dataset } =
-        Asked::new(site, Ok(Holder(caller.clone())), &dataset)?.existing()?;
+    let (Visit { site, caller, headers, .. }, Params(What { dataset, plan, job })) = (visit, what?);
+    let Asked { datasets, dataset } = Asked::new(visit, &dataset)?.existing()?;
     let job = match job {
         Some(chosen) => jobs::job_id(&chosen)?,
         None => JobId(uuid::Uuid::now_v7().as_u128()),
@@ -116,13 +101,12 @@ async fn begin(
     if let Some(message) = on_disk(move || source.incomplete()).await? {
         return Err(Refused::new(StatusCode::CONFLICT, message));
     }
-    let inside = site.inside()?.acting_as(caller);
+    let inside = site.inside()?.acting_as(caller.clone());
     let slots = match inside.ask(ClientRequest::Cluster).await? {
         (ClientResponse::Cluster(view), _) => view.slots,
         (other, _) => return Err(Refused::unexpected(&other)),
     };
-    let rules = Rules::NEWEST;
-    let question = Question::Files { folder: dataset.path.clone(), plan: text, rules };
+    let question = Question::Files { folder: dataset.path.clone(), plan: text };
     let files: Files = datasets.reads.find(question).await?;
     let spec = JobSpec {
         job,
@@ -136,7 +120,7 @@ async fn begin(
     let _lock = datasets.locks.take(&dataset.marker(job)).await;
     let source = dataset.clone();
     let is_new = on_disk(move || source.begin(job)).await?;
-    if let Err(error) = inside.ask(ClientRequest::submit(rules, spec)).await {
+    if let Err(error) = inside.ask(ClientRequest::submit(Rules::NEWEST, spec)).await {
         if is_new {
             on_disk(move || dataset.end(job, None)).await?;
         }

@@ -2,10 +2,8 @@
 //! (<https://tus.io/protocols/resumable-upload>) with its extensions creation and termination: its clients
 //! exist for browsers, phones and scripts.
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, Request};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, LOCATION};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::middleware::Next;
@@ -13,15 +11,14 @@ use axum::response::{IntoResponse, Response};
 use data_encoding::BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::asked::{Asked, FileNamed, Named, Refusals, UploadNamed};
+use super::asked::{Asked, FileNamed, Named, UploadNamed};
 use super::disk::on_disk;
 use super::folder::{DatasetFile, Stored};
 use super::receiving;
 use super::upload::Upload;
 use crate::answer::{Problem, Refused};
 use crate::body;
-use crate::guard::Holder;
-use crate::site::Site;
+use crate::visit::{Params, Visit};
 
 const VERSION: &str = "1.0.0";
 const TUS_RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable");
@@ -33,18 +30,6 @@ const UPLOAD_OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 const PATHS: &str = "/api/v1/datasets/";
 /// Characters that stand in a URL's path as they are.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
-
-/// An answer without a body.
-fn answer(status: StatusCode, headers: &[(HeaderName, String)]) -> Response {
-    let mut response = status.into_response();
-    for (name, value) in headers {
-        // All values are ASCII.
-        if let Ok(value) = HeaderValue::from_str(value) {
-            response.headers_mut().insert(name, value);
-        }
-    }
-    response
-}
 
 /// Adds the version of the protocol to all answers on its paths, whoever has refused the request.
 pub(crate) async fn add_version(request: Request, next: Next) -> Response {
@@ -89,8 +74,8 @@ fn file_name(metadata: &str) -> Option<String> {
     responses((status = 204, description = "see the headers")),
 )]
 pub(crate) async fn options() -> Response {
-    let extensions = (HeaderName::from_static("tus-extension"), "creation,termination".to_owned());
-    answer(StatusCode::NO_CONTENT, &[(TUS_VERSION, VERSION.to_owned()), extensions])
+    let extensions = (HeaderName::from_static("tus-extension"), "creation,termination");
+    (StatusCode::NO_CONTENT, [(TUS_VERSION, VERSION), extensions]).into_response()
 }
 
 /// Begins an upload of a file: `Location` is where its bytes go, by `PATCH`. It replaces an earlier upload
@@ -102,24 +87,17 @@ pub(crate) async fn options() -> Response {
         ("Upload-Metadata" = String, Header,
             description = "`filename` and, in Base64, the file's path in the dataset"),
     ),
-    security(("token" = [])),
     responses(
-        Refusals,
         (status = 201, description = "`Location` is the upload"),
         (status = 409, body = Problem, description = "a job reads the dataset"),
         (status = 412, body = Problem, description = "another version of tus"),
         (status = 507, body = Problem, description = "this node has no room for it"),
     )
 )]
-pub(crate) async fn create(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
-    Path(Named { name }): Path<Named>,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let asked = Asked::new(&site, holder, &name)?;
-    check_version(&headers)?;
-    let length = number(&headers, &UPLOAD_LENGTH)?;
+pub(crate) async fn create(visit: Visit, Path(named): Path<Named>) -> Result<Response, Refused> {
+    let (asked, headers) = (Asked::new(&visit, &named.name)?, &visit.headers);
+    check_version(headers)?;
+    let length = number(headers, &UPLOAD_LENGTH)?;
     let metadata = headers.get(UPLOAD_METADATA).and_then(|value| value.to_str().ok());
     let metadata = metadata.unwrap_or_default().to_owned();
     let path = file_name(&metadata).ok_or_else(|| {
@@ -131,8 +109,8 @@ pub(crate) async fn create(
     asked.check_room(length).await?;
     let id = on_disk(move || place.create_upload(length, metadata)).await?;
     let encoded = |text| utf8_percent_encode(text, PLAIN).to_string();
-    let location = format!("{PATHS}{}/{}?upload={id}", encoded(&name), encoded(&path));
-    Ok(answer(StatusCode::CREATED, &[(LOCATION, location)]))
+    let location = format!("{PATHS}{}/{}?upload={id}", encoded(&named.name), encoded(&path));
+    Ok((StatusCode::CREATED, [(LOCATION, location)]).into_response())
 }
 
 /// How much of a file has arrived, in the headers `Upload-Offset` and `Upload-Length`, with its
@@ -151,14 +129,12 @@ pub(crate) async fn create(
     )
 )]
 pub(crate) async fn head(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
+    visit: Visit,
     Path(file): Path<FileNamed>,
-    named: UploadNamed,
-    headers: HeaderMap,
+    Params(named): Params<UploadNamed>,
 ) -> Result<Response, Refused> {
-    let asked = Asked::new(&site, holder, &file.name)?;
-    check_version(&headers)?;
+    let asked = Asked::new(&visit, &file.name)?;
+    check_version(&visit.headers)?;
     let place = asked.dataset.place(&file.path)?;
     check_upload(&place, &named, &file).await?;
     // A request that is still sending bytes would change the answer.
@@ -172,7 +148,7 @@ pub(crate) async fn head(
         (UPLOAD_METADATA, upload.map_or_else(only_name, |upload| upload.metadata)),
         (CACHE_CONTROL, "no-store".to_owned()),
     ];
-    Ok(answer(StatusCode::OK, &headers))
+    Ok(headers.into_response())
 }
 
 /// Refuses the URL of an upload that was replaced; returns the file's upload.
@@ -210,9 +186,7 @@ pub(super) fn missing(FileNamed { name, path }: &FileNamed) -> Refused {
         ("Upload-Offset" = u64, Header, description = "bytes that are there, as `HEAD` says"),
     ),
     request_body(content = Vec<u8>, content_type = "application/offset+octet-stream"),
-    security(("token" = [])),
     responses(
-        Refusals,
         (status = 204, description = "`Upload-Offset` is how many bytes are there now"),
         (status = 404, body = Problem, description = "there is no such file or upload on this node"),
         (status = 408, body = Problem, description = "nothing came for 30 s"),
@@ -225,29 +199,25 @@ pub(super) fn missing(FileNamed { name, path }: &FileNamed) -> Refused {
     )
 )]
 pub(crate) async fn patch(
-    State(site): State<Arc<Site>>,
-    holder: Result<Holder, Refused>,
+    visit: Visit,
     Path(file): Path<FileNamed>,
-    named: UploadNamed,
-    headers: HeaderMap,
+    Params(named): Params<UploadNamed>,
     mut body: Body,
 ) -> Result<Response, Refused> {
-    let stored = append(&site, holder, &file, &named, &headers, &mut body).await;
+    let stored = append(&visit, &file, &named, &mut body).await;
     if stored.is_err() {
         body::drop_rest(&mut body).await;
     }
-    Ok(answer(StatusCode::NO_CONTENT, &[(UPLOAD_OFFSET, stored?.offset.to_string())]))
+    Ok((StatusCode::NO_CONTENT, [(UPLOAD_OFFSET, stored?.offset.to_string())]).into_response())
 }
 
 async fn append(
-    site: &Site,
-    holder: Result<Holder, Refused>,
+    visit: &Visit,
     file: &FileNamed,
     named: &UploadNamed,
-    headers: &HeaderMap,
     body: &mut Body,
 ) -> Result<Stored, Refused> {
-    let asked = Asked::new(site, holder, &file.name)?;
+    let (asked, headers) = (Asked::new(visit, &file.name)?, &visit.headers);
     check_version(headers)?;
     if headers.get(CONTENT_TYPE).is_none_or(|kind| kind != "application/offset+octet-stream") {
         let message = "bytes of a file have the content type application/offset+octet-stream";

@@ -5,98 +5,71 @@ use std::fmt::Error;
 use std::time::Duration;
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder, NoLabelSet};
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
-/// Labels of a figure.
+/// The name and the value of a label.
+type Label<'v> = (&'static str, &'v str);
 type Labels = Vec<(&'static str, String)>;
 
-/// The values of one figure.
-#[derive(Clone, Debug)]
-enum Values {
-    /// Values, and whether they are counters.
-    Plain(Vec<(Labels, f64)>, bool),
-    /// Times.
-    Histograms(Vec<(Labels, Histogram)>),
+/// One value of a figure. All of them are of one kind.
+#[derive(Debug)]
+enum Sample {
+    Gauge(f64),
+    Counter(f64),
+    /// Times by class: upper bounds in seconds with their counts, and the sum.
+    Histogram(Vec<(f64, u64)>, f64),
 }
 
-/// Times by class: upper bounds in seconds with their counts, and the sum.
-#[derive(Clone, Debug)]
-struct Histogram(Vec<(f64, u64)>, f64);
-
-/// Metrics at one moment, by name and labels.
-#[derive(Clone, Debug, Default)]
-pub struct Sheet(BTreeMap<&'static str, (&'static str, Values)>);
+/// Metrics at one moment: by name, the help and the values with their labels.
+#[derive(Debug, Default)]
+pub struct Sheet(BTreeMap<String, (String, Vec<(Labels, Sample)>)>);
 
 impl Sheet {
-    fn put(
-        &mut self,
-        name: &'static str,
-        help: &'static str,
-        labels: Labels,
-        value: Value,
-        grows: bool,
-    ) {
-        let new = || (help, Values::Plain(Vec::new(), grows));
-        if let Values::Plain(all, _) = &mut self.0.entry(name).or_insert_with(new).1 {
-            all.push((labels, value.0));
-        }
+    fn put(&mut self, name: &str, help: &str, labels: &[Label<'_>], sample: Sample) {
+        let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+        let (_, samples) = self.0.entry(name.into()).or_insert_with(|| (help.into(), Vec::new()));
+        samples.push((labels, sample));
     }
 
     /// A figure without labels.
-    pub fn one(&mut self, name: &'static str, help: &'static str, value: impl Into<Value>) {
+    pub fn one(&mut self, name: &str, help: &str, value: impl Into<Value>) {
         self.set(name, help, &[], value);
     }
 
     /// One of several values of a figure.
-    pub fn set(
-        &mut self,
-        name: &'static str,
-        help: &'static str,
-        labels: &[(&'static str, String)],
-        value: impl Into<Value>,
-    ) {
-        self.put(name, help, labels.to_vec(), value.into(), false);
+    pub fn set(&mut self, name: &str, help: &str, labels: &[Label<'_>], value: impl Into<Value>) {
+        self.put(name, help, labels, Sample::Gauge(value.into().0));
     }
 
     /// One of several counts that only grow.
-    pub fn count(
-        &mut self,
-        name: &'static str,
-        help: &'static str,
-        labels: &[(&'static str, String)],
-        value: impl Into<Value>,
-    ) {
-        self.put(name, help, labels.to_vec(), value.into(), true);
+    pub fn count(&mut self, name: &str, help: &str, labels: &[Label<'_>], value: impl Into<Value>) {
+        self.put(name, help, labels, Sample::Counter(value.into().0));
     }
 
     /// One of several histograms of times: upper bounds in seconds, the count of each class and of longer
     /// times, and the sum.
     pub fn histogram(
         &mut self,
-        name: &'static str,
-        help: &'static str,
-        labels: &[(&'static str, String)],
+        name: &str,
+        help: &str,
+        labels: &[Label<'_>],
         bounds: &[f64],
         counts: &[u64],
         sum: Duration,
     ) {
         let bounds = bounds.iter().copied().chain([f64::INFINITY]);
         let buckets = bounds.zip(counts.iter().copied()).collect();
-        let one = (labels.to_vec(), Histogram(buckets, sum.as_secs_f64()));
-        let new = || (help, Values::Histograms(Vec::new()));
-        if let Values::Histograms(all) = &mut self.0.entry(name).or_insert_with(new).1 {
-            all.push(one);
-        }
+        self.put(name, help, labels, Sample::Histogram(buckets, sum.as_secs_f64()));
     }
 
     /// The metrics as a registry.
-    pub(crate) fn registry(&self, prefix: &str) -> Registry {
+    pub(crate) fn registry(self, prefix: &str) -> Registry {
         let mut registry = Registry::with_prefix(prefix);
-        registry.register_collector(Box::new(self.clone()));
+        registry.register_collector(Box::new(self));
         registry
     }
 }
@@ -106,6 +79,12 @@ pub struct Value(f64);
 
 impl From<u64> for Value {
     fn from(value: u64) -> Self {
+        Self(value as f64)
+    }
+}
+
+impl From<usize> for Value {
+    fn from(value: usize) -> Self {
         Self(value as f64)
     }
 }
@@ -124,29 +103,21 @@ impl From<f64> for Value {
 
 impl Collector for Sheet {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), Error> {
-        for (name, (help, values)) in &self.0 {
-            match values {
-                Values::Plain(all, grows) => {
-                    let kind = if *grows { MetricType::Counter } else { MetricType::Gauge };
-                    let mut metric = encoder.encode_descriptor(name, help, None, kind)?;
-                    for (labels, value) in all {
-                        let one = metric.encode_family(labels)?;
-                        match grows {
-                            true => ConstCounter::new(*value).encode(one)?,
-                            false => ConstGauge::new(*value).encode(one)?,
-                        }
-                    }
-                }
-                Values::Histograms(all) => {
-                    let kind = MetricType::Histogram;
-                    let mut metric = encoder.encode_descriptor(name, help, None, kind)?;
-                    for (labels, Histogram(buckets, sum)) in all {
+        for (name, (help, samples)) in &self.0 {
+            let kind = match samples.first() {
+                Some((_, Sample::Counter(_))) => MetricType::Counter,
+                Some((_, Sample::Histogram(..))) => MetricType::Histogram,
+                _ => MetricType::Gauge,
+            };
+            let mut metric = encoder.encode_descriptor(name, help, None, kind)?;
+            for (labels, sample) in samples {
+                let mut one = metric.encode_family(labels)?;
+                match sample {
+                    Sample::Gauge(value) => ConstGauge::new(*value).encode(one)?,
+                    Sample::Counter(value) => ConstCounter::new(*value).encode(one)?,
+                    Sample::Histogram(buckets, sum) => {
                         let count = buckets.iter().map(|(_, count)| count).sum();
-                        let write = |mut one: MetricEncoder<'_>| {
-                            one.encode_histogram::<NoLabelSet>(*sum, count, buckets, None)
-                        };
-                        // The encoder writes no empty labels.
-                        write(metric.encode_family(labels)?)?;
+                        one.encode_histogram::<NoLabelSet>(*sum, count, buckets, None)?;
                     }
                 }
             }
@@ -164,7 +135,7 @@ mod tests {
     #[test]
     fn histograms_of_one_name_have_their_labels_and_count_what_is_beyond_the_bounds() {
         let mut sheet = Sheet::default();
-        let labels = |name: &str| [("stream", name.to_owned())];
+        let labels = |name| [("stream", name)];
         let sum = Duration::from_millis(2_500);
         sheet.histogram("close_seconds", "Times", &labels("a"), &[0.5, 1.0], &[1, 0, 1], sum);
         sheet.histogram(

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::Extension;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
 use cortado_protocol::job::ListedJob;
@@ -27,6 +27,7 @@ use crate::publishers::{Place, Route, Size};
 use crate::request_id::Routine;
 use crate::site::Site;
 use crate::streams;
+use crate::visit::Visit;
 
 /// How long the part of a body may take that makes it large.
 const LARGE_TIME: Duration = Duration::from_secs(60);
@@ -34,9 +35,8 @@ const LARGE_TIME: Duration = Duration::from_secs(60);
 /// A plain body of at most so many bytes takes no place and no other thread. The limit of connections bounds such bodies.
 const TINY_BYTES: usize = 8 << 10;
 
-/// Who posts to which stream, and how.
+/// To which stream a caller posts, and how.
 pub(super) struct Order {
-    pub(super) caller: Caller,
     pub(super) stream: String,
     pub(super) backfill: bool,
     /// Whether one invalid event refuses all.
@@ -47,19 +47,17 @@ pub(super) struct Order {
 
 /// Stores the events of a body, unless the order was refused.
 pub(super) async fn serve(
-    site: &Arc<Site>,
+    Visit { site, caller, headers, .. }: &Visit,
     order: Result<Order, Refused>,
-    headers: &HeaderMap,
     mut body: Body,
 ) -> Result<Response, Refused> {
     let answer = async {
         let order = order?;
-        let (key, form) = (Key::of(headers, &order.caller.name)?, Arc::new(Form::of(headers)?));
+        let (key, form) = (Key::of(headers, &caller.name)?, Arc::new(Form::of(headers)?));
         let account = headers.get("stripe-account").filter(|account| !account.is_empty());
         let account = account.map(|account| String::from_utf8_lossy(account.as_bytes()).into());
-        Request { site, order, key, account, form }
-            .publish(body::declared_len(headers), &mut body)
-            .await
+        let request = Request { site, caller, order, key, account, form };
+        request.publish(body::declared_len(headers), &mut body).await
     };
     let (began, answer) = (Instant::now(), answer.await);
     site.meters.request("post", began.elapsed());
@@ -78,6 +76,7 @@ pub(super) async fn serve(
 /// What the head of a request says.
 struct Request<'r> {
     site: &'r Arc<Site>,
+    caller: &'r Caller,
     order: Order,
     key: Option<Key>,
     /// The connected account that a client of Stripe names.
@@ -87,7 +86,7 @@ struct Request<'r> {
 
 impl Request<'_> {
     async fn publish(&self, len: usize, body: &mut Body) -> Result<Response, Refused> {
-        let Order { caller, stream: name, .. } = &self.order;
+        let (caller, name) = (self.caller, &self.order.stream);
         let asker = match caller.role {
             Role::Publisher => Asker::Publisher,
             _ => Asker::Caller(caller, Purpose::Post),
@@ -134,7 +133,7 @@ impl Request<'_> {
         Ok(Route {
             port: StreamPort { inside: self.site.inside()?.acting_as(acts_as), job: stream.job },
             plan: streams::plan(self.site, stream.job).await?,
-            client: self.order.caller.name.clone(),
+            client: self.caller.name.clone(),
             node: self.site.config.node,
             backfill: self.order.backfill,
         })
@@ -178,13 +177,9 @@ impl Request<'_> {
                     Some(product) => {
                         let text = framed::text_of(&form, body, limits)?;
                         let (key, account) = (key.as_ref().map(|(key, _)| key), account.as_deref());
-                        let (framed, translation) = product::translate(
-                            product,
-                            &plan,
-                            &text,
-                            Sender { key, account },
-                            limits,
-                        )?;
+                        let sender = Sender { key, account };
+                        let (framed, translation) =
+                            product::translate(product, &plan, &text, sender, limits)?;
                         (framed, Some(translation))
                     }
                     None => (Framed::of(&plan, &form, body, limits)?, None),

@@ -4,12 +4,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::body::Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Extension, Query, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::BytesMut;
-use cortado_protocol::rights::Caller;
 use cortado_protocol::rights::Right;
 use tokio::sync::oneshot;
 use tracing::Instrument;
@@ -22,9 +19,8 @@ use super::request::{BRIEF_BYTES, Choices, LONG_BYTES, SqlRequest, too_long};
 use super::running::Running;
 use super::threads;
 use crate::answer::Refused;
-use crate::body;
-use crate::body::{BODY_BYTES, BODY_TIME};
-use crate::site::{Shown, Site};
+use crate::body::{self, BODY_BYTES, BODY_TIME};
+use crate::visit::{Params, Visit};
 
 /// Runs SQL over stored tables, streams, views and the caller's datasets on this node, and returns the rows of the last
 /// statement. A statement is cancelled if the connection closes.
@@ -56,18 +52,15 @@ use crate::site::{Shown, Site};
     )
 )]
 pub(crate) async fn sql(
-    State(site): State<Arc<Site>>,
-    Extension(caller): Extension<Caller>,
-    Extension(token): Extension<Shown>,
-    choices: Result<Query<Choices>, QueryRejection>,
-    headers: HeaderMap,
+    visit: Visit,
+    choices: Result<Params<Choices>, Refused>,
     mut body: Body,
 ) -> Result<Response, Refused> {
     let began = Instant::now();
-    let received = read(&site, &caller, token.subject(), &headers, &mut body).await;
-    let (text, permit) = received.inspect_err(|_| body::drop_meanwhile(body))?;
-    let permit = Arc::new(permit);
-    let Query(choices) = choices.map_err(|error| Refused::bad(error.body_text()))?;
+    let (text, permit) =
+        read(&visit, &mut body).await.inspect_err(|_| body::drop_meanwhile(body))?;
+    let (Visit { site, caller, token, headers }, permit) = (visit, Arc::new(permit));
+    let Params(choices) = choices?;
     let mut format = Format::accepted(&headers)?;
     if choices.spreadsheet == Some(true) {
         format = format.for_spreadsheets()?;
@@ -108,13 +101,8 @@ pub(crate) async fn sql(
 }
 
 /// Reads a body, and takes the permit of its request. Only rows make a body long.
-async fn read(
-    site: &Site,
-    caller: &Caller,
-    subject: Option<&str>,
-    headers: &HeaderMap,
-    body: &mut Body,
-) -> Result<(BytesMut, RequestPermit), Refused> {
+async fn read(visit: &Visit, body: &mut Body) -> Result<(BytesMut, RequestPermit), Refused> {
+    let (Visit { site, caller, headers, .. }, subject) = (visit, visit.token.subject());
     let most =
         if caller.may(Right::Write).is_ok() && subject.is_none() { LONG_BYTES } else { BODY_BYTES };
     let (mut text, declared) = (BytesMut::new(), body::declared_len(headers));
@@ -127,17 +115,14 @@ async fn read(
         return Ok((text, permit));
     }
     permit.enter_slow_queue().await?;
-    if permit
-        .wait_for_client(BODY_BYTES, body::read_on(body, &mut text, BODY_BYTES, BODY_TIME))
-        .await?
-    {
+    let rest = body::read_on(body, &mut text, BODY_BYTES, BODY_TIME);
+    if permit.wait_for_client(BODY_BYTES, rest).await? {
         return Ok((text, permit));
     }
     if most > BODY_BYTES {
         permit.upload().await?;
-        let expected = if declared > 0 { declared } else { most };
-        if permit.wait_for_client(expected, body::read_on(body, &mut text, most, BODY_TIME)).await?
-        {
+        let rest = body::read_on(body, &mut text, most, BODY_TIME);
+        if permit.wait_for_client(if declared > 0 { declared } else { most }, rest).await? {
             return Ok((text, permit));
         }
     }
