@@ -18,53 +18,36 @@ use tokio::task::JoinHandle;
 
 use crate::telemetry::history::History;
 use disk::FaultyDisk;
-pub use switch::Switch;
+pub(crate) use switch::Switch;
 
 /// The switches of all disturbances. Clones share them.
 #[derive(Clone, Debug)]
-pub struct Chaos {
-    network: NetworkFaults,
+pub(crate) struct Chaos {
+    /// The network of the ports for peers and membership.
+    pub(crate) network: NetworkFaults,
     disk_full: Switch,
     disk_hangs: Switch,
-    stall: Switch,
+    /// Blocks the node's event loop while it is on.
+    pub(crate) stall: Switch,
     reserve_bytes: u64,
 }
 
 impl Chaos {
     /// Nothing is disturbed at first. The seed decides which packets are lost; a full disk has half
     /// of its reserve left.
-    #[must_use]
-    pub fn new(seed: u64, reserve_bytes: u64) -> Self {
-        Self {
-            network: NetworkFaults::new(seed),
-            disk_full: Switch::default(),
-            disk_hangs: Switch::default(),
-            stall: Switch::default(),
-            reserve_bytes,
-        }
-    }
-
-    /// The network of the ports for peers and membership.
-    #[must_use]
-    pub fn network(&self) -> &NetworkFaults {
-        &self.network
+    pub(crate) fn new(seed: u64, reserve_bytes: u64) -> Self {
+        let (disk_full, disk_hangs, stall) = Default::default();
+        Self { network: NetworkFaults::new(seed), disk_full, disk_hangs, stall, reserve_bytes }
     }
 
     /// Wraps a disk, so that it can become full or hang.
-    #[must_use]
-    pub fn disk(&self, disk: Arc<dyn Storage>) -> Arc<dyn Storage> {
+    pub(crate) fn disk(&self, disk: Arc<dyn Storage>) -> Arc<dyn Storage> {
         let (full, hangs) = (self.disk_full.clone(), self.disk_hangs.clone());
         Arc::new(FaultyDisk { disk, full, hangs, left_bytes: self.reserve_bytes / 2 })
     }
 
-    /// The switch that blocks the node's event loop while it is on.
-    #[must_use]
-    pub fn stall(&self) -> &Switch {
-        &self.stall
-    }
-
     /// Passes the nodes' addresses to the network, until the membership ends.
-    pub fn follow(&self, mut views: watch::Receiver<View>) -> JoinHandle<()> {
+    pub(crate) fn follow(&self, mut views: watch::Receiver<View>) -> JoinHandle<()> {
         let network = self.network.clone();
         tokio::spawn(async move {
             loop {

@@ -27,64 +27,64 @@ use crate::supervision::revive::{self, Reviver};
         the data.\n\nExample: cortado-node --config node.toml",
     disable_version_flag = true
 )]
-pub struct Flags {
+pub(crate) struct Flags {
     /// TOML file with any of the settings below.
     #[arg(long, env = "CORTADO_CONFIG", value_name = "FILE", global = true)]
-    pub config: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
     /// Data folder.
     #[arg(long, env = "CORTADO_DATA", value_name = "DIR", global = true)]
-    pub data: Option<PathBuf>,
+    pub(crate) data: Option<PathBuf>,
     /// Address to listen on.
     #[arg(long, env = "CORTADO_BIND", value_name = "IP")]
-    pub bind: Option<IpAddr>,
+    pub(crate) bind: Option<IpAddr>,
     /// Address the others reach this node at; the listening address if not given.
     #[arg(long, env = "CORTADO_ADVERTISE", value_name = "IP")]
-    pub advertise: Option<IpAddr>,
+    pub(crate) advertise: Option<IpAddr>,
     /// Gossip addresses of other nodes, `host:port`, separated by commas.
     #[arg(long, env = "CORTADO_JOIN", value_name = "ADDRESSES", value_delimiter = ',')]
-    pub join: Option<Vec<String>>,
+    pub(crate) join: Option<Vec<String>>,
     /// The name of the nodes that may fail together with this one; an empty name is ignored.
     #[arg(long, env = "CORTADO_ZONE", value_name = "NAME")]
-    pub zone: Option<String>,
+    pub(crate) zone: Option<String>,
     /// Address to listen on for HTTP.
     #[arg(long, env = "CORTADO_HTTP_BIND", value_name = "IP")]
-    pub http_bind: Option<IpAddr>,
+    pub(crate) http_bind: Option<IpAddr>,
     /// Host names that HTTP requests may use besides those in the file, separated by commas.
     #[arg(long, env = "CORTADO_HTTP_HOSTS", value_name = "NAMES", value_delimiter = ',')]
-    pub http_hosts: Vec<String>,
+    pub(crate) http_hosts: Vec<String>,
     /// Serve HTTP and PostgreSQL clients without TLS, also beyond this host.
     #[arg(long, env = "CORTADO_HTTP_PLAIN_TEXT")]
-    pub http_plain_text: bool,
+    pub(crate) http_plain_text: bool,
     /// TCP port for PostgreSQL clients.
     #[arg(long, env = "CORTADO_PG_PORT", value_name = "PORT")]
-    pub pg_port: Option<u16>,
+    pub(crate) pg_port: Option<u16>,
     /// Address at which PostgreSQL clients reach this node, if a port is forwarded to it.
     #[arg(long, env = "CORTADO_PG_ADVERTISE", value_name = "IP:PORT")]
-    pub pg_advertise: Option<SocketAddr>,
+    pub(crate) pg_advertise: Option<SocketAddr>,
     /// On SIGTERM, stop at once and keep the data, as on SIGINT.
     #[arg(long, env = "CORTADO_NO_DRAIN")]
-    pub no_drain: bool,
+    pub(crate) no_drain: bool,
     /// Let clients disturb this node's network and disk (`cortado chaos`), to see how the cluster
     /// bears it.
     #[arg(long, env = "CORTADO_ALLOW_CHAOS")]
-    pub allow_chaos: bool,
+    pub(crate) allow_chaos: bool,
     /// The data folder is an older copy: the node counts for no quorum until its peers have refilled it.
     #[arg(long, env = "CORTADO_RESTORED")]
-    pub restored: bool,
+    pub(crate) restored: bool,
     /// How the node writes its log: by default text on a terminal, and JSON otherwise.
     #[arg(long, env = "CORTADO_LOG_FORMAT", value_name = "FORMAT", value_enum)]
-    pub log_format: Option<LogFormat>,
+    pub(crate) log_format: Option<LogFormat>,
     /// What to do instead of running a node.
     #[command(subcommand)]
-    pub command: Option<Command>,
+    pub(crate) command: Option<Command>,
     /// Print version, git revision and protocol version.
     #[arg(long, short = 'V')]
-    pub version: bool,
+    pub(crate) version: bool,
 }
 
 /// What the program does instead of running a node.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Ask the node on this machine how it is
     ///
     /// Prints `ok`, `starting`, or what is wrong. Exit code 0 for the first two, 1 otherwise. Asks no
@@ -104,163 +104,163 @@ pub enum Command {
 /// The certificates of a node. Relative paths are relative to the configuration file.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct TlsFiles {
+pub(crate) struct TlsFiles {
     /// Certificate of the authority of nodes.
-    pub peer_ca: PathBuf,
+    pub(crate) peer_ca: PathBuf,
     /// Certificate of the authority of clients.
-    pub client_ca: PathBuf,
+    pub(crate) client_ca: PathBuf,
     /// This node's certificate.
-    pub cert: PathBuf,
+    pub(crate) cert: PathBuf,
     /// Its key.
-    pub key: PathBuf,
+    pub(crate) key: PathBuf,
 }
 
 /// A node's settings.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// The cluster's name.
-    pub cluster: String,
+    pub(crate) cluster: String,
     /// This node's name; must be the one in its certificate.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// Data folder.
-    pub data: PathBuf,
+    pub(crate) data: PathBuf,
     /// Address to listen on.
     #[serde(default = "loopback")]
-    pub bind: IpAddr,
+    pub(crate) bind: IpAddr,
     /// Address the others reach this node at.
-    pub advertise: Option<IpAddr>,
+    pub(crate) advertise: Option<IpAddr>,
     /// UDP port of the membership datagrams.
-    pub gossip_port: u16,
+    pub(crate) gossip_port: u16,
     /// UDP port of connections between nodes.
-    pub peer_port: u16,
+    pub(crate) peer_port: u16,
     /// UDP port of client connections.
-    pub client_port: u16,
+    pub(crate) client_port: u16,
     /// TCP port of HTTP; without it, nothing is served over HTTP.
-    pub http_port: Option<u16>,
+    pub(crate) http_port: Option<u16>,
     /// Address to listen on for HTTP.
     #[serde(default = "loopback")]
-    pub http_bind: IpAddr,
+    pub(crate) http_bind: IpAddr,
     /// Where browsers reach this node over HTTP, if not at `advertise` and `http_port`.
-    pub http_advertise: Option<SocketAddr>,
+    pub(crate) http_advertise: Option<SocketAddr>,
     /// TCP port for PostgreSQL clients, at `http_bind`.
-    pub pg_port: Option<u16>,
+    pub(crate) pg_port: Option<u16>,
     /// Where they reach this node, if not at the host of HTTP and `pg_port`.
-    pub pg_advertise: Option<SocketAddr>,
+    pub(crate) pg_advertise: Option<SocketAddr>,
     /// Who reads over HTTP without a token: `status` or `tokens` (nobody), `local`, or `everyone`.
     #[serde(default)]
-    pub http_readers: Readers,
+    pub(crate) http_readers: Readers,
     /// Names under which this node is asked over HTTP, beside `localhost` and its own.
     #[serde(default)]
-    pub http_hosts: Vec<String>,
+    pub(crate) http_hosts: Vec<String>,
     /// Origins whose web pages may send SQL with a token.
     #[serde(default)]
-    pub http_origins: Vec<String>,
+    pub(crate) http_origins: Vec<String>,
     /// Most MiB of a request with events, packed and unpacked.
     #[serde(default = "small::<_, 16>")]
-    pub http_events_mib: u16,
+    pub(crate) http_events_mib: u16,
     /// A statement over HTTP that takes so many milliseconds is logged; 0 logs none.
     #[serde(default = "large::<1_000>")]
-    pub slow_statement_ms: u64,
+    pub(crate) slow_statement_ms: u64,
     /// Whether HTTP and the PostgreSQL port do without TLS also beyond this host, unless there is an `http_cert`.
     #[serde(default)]
-    pub http_plain_text: bool,
+    pub(crate) http_plain_text: bool,
     /// Certificate and chain for HTTP (PEM); with it everything goes through TLS. Beyond this host, the default is
     /// the node's own certificate.
-    pub http_cert: Option<PathBuf>,
+    pub(crate) http_cert: Option<PathBuf>,
     /// Its key.
-    pub http_key: Option<PathBuf>,
+    pub(crate) http_key: Option<PathBuf>,
     /// Authorities that vouch for webhooks (PEM); those of the system without it.
-    pub webhook_ca: Option<PathBuf>,
+    pub(crate) webhook_ca: Option<PathBuf>,
     /// The only hosts and networks that webhooks may go to; without it every public address.
     #[serde(default)]
-    pub webhook_allow: cortado_stream::Destinations,
+    pub(crate) webhook_allow: cortado_stream::Destinations,
     /// Events that each stream may keep, in MiB as they were sent; no limit without it.
-    pub stream_quota_mib: Option<u64>,
+    pub(crate) stream_quota_mib: Option<u64>,
     /// Gossip addresses of other nodes.
     #[serde(default)]
-    pub join: Vec<String>,
+    pub(crate) join: Vec<String>,
     /// Members that must have joined before the first job is accepted.
     #[serde(default = "small::<_, 1>")]
-    pub expected_nodes: u16,
+    pub(crate) expected_nodes: u16,
     /// Copies aimed at (R).
     #[serde(default = "small::<_, 3>")]
-    pub replicas: u8,
+    pub(crate) replicas: u8,
     /// Copies needed before an acknowledgement (W).
     #[serde(default = "small::<_, 2>")]
-    pub min_copies: u8,
+    pub(crate) min_copies: u8,
     /// The members with which the cluster has begun, if they were too few for R and W. These then rise with the members.
-    pub first_nodes: Option<std::num::NonZeroU16>,
+    pub(crate) first_nodes: Option<std::num::NonZeroU16>,
     /// The name of the nodes that may fail together with this one.
-    pub zone: Option<Zone>,
+    pub(crate) zone: Option<Zone>,
     /// A key that has no effect. The node warns of it, so that a configuration of 0.3.0 still starts.
-    pub max_protocol: Option<u32>,
+    pub(crate) max_protocol: Option<u32>,
     /// Slots of new jobs.
     #[serde(default = "small::<_, 64>")]
-    pub slots: u8,
+    pub(crate) slots: u8,
     /// Timing of the failure detector: `lan` or `shared`.
     #[serde(default = "lan")]
-    pub profile: String,
+    pub(crate) profile: String,
     /// Jobs that run at once.
     #[serde(default = "small::<_, 4>")]
-    pub max_running_jobs: u32,
+    pub(crate) max_running_jobs: u32,
     /// Memory for jobs, in MiB. Default: half of the machine's or of the control group's memory.
-    pub memory_mib: Option<u64>,
+    pub(crate) memory_mib: Option<u64>,
     /// Time without a batch after which an upload loses its place in the queue.
     #[serde(default = "large::<30>")]
-    pub upload_idle_seconds: u64,
+    pub(crate) upload_idle_seconds: u64,
     /// How long a member may be away before its copies are made anew elsewhere, while W others are left.
     #[serde(default = "large::<60>")]
-    pub rereplicate_after_seconds: u64,
+    pub(crate) rereplicate_after_seconds: u64,
     /// How long a job is kept after its last sign of life.
     #[serde(default = "large::<86_400>")]
-    pub job_ttl_seconds: u64,
+    pub(crate) job_ttl_seconds: u64,
     /// Time limit for the handover after SIGTERM.
     #[serde(default = "large::<20>")]
-    pub drain_seconds: u64,
+    pub(crate) drain_seconds: u64,
     /// Log filter, overridden by `CORTADO_LOG`; see `EnvFilter` in the crate `tracing-subscriber`.
     #[serde(default = "log")]
-    pub log: String,
+    pub(crate) log: String,
     /// Format of the log's lines.
     #[serde(default)]
-    pub log_format: LogFormat,
+    pub(crate) log_format: LogFormat,
     /// Where traces are sent (OTLP over HTTP), for example `http://127.0.0.1:4318/v1/traces`; nowhere if
     /// not given.
-    pub otlp_endpoint: Option<String>,
+    pub(crate) otlp_endpoint: Option<String>,
     /// Free space below which the node takes no batches, in MiB.
     #[serde(default = "large::<256>")]
-    pub disk_reserve_mib: u64,
+    pub(crate) disk_reserve_mib: u64,
     /// How this node brings other nodes back: `process` (those with folders beside its own),
     /// `docker` (those in labelled containers) or `none` (another program does it).
     #[serde(default = "none")]
-    pub reviver: String,
+    pub(crate) reviver: String,
     /// The socket of `cortado-node reviver`, for `reviver = "docker"`.
     #[serde(default = "reviver_socket")]
-    pub reviver_socket: PathBuf,
+    pub(crate) reviver_socket: PathBuf,
     /// A key that has no effect. The node warns of it.
-    pub docker_host: Option<String>,
+    pub(crate) docker_host: Option<String>,
     /// Whether clients may disturb this node's network and disk (`cortado chaos`).
     #[serde(default)]
-    pub allow_chaos: bool,
+    pub(crate) allow_chaos: bool,
     /// Worker threads; the number of cores if not given.
-    pub workers: Option<usize>,
+    pub(crate) workers: Option<usize>,
     /// Certificates.
-    pub tls: TlsFiles,
+    pub(crate) tls: TlsFiles,
     /// Whether the advertised address is looked up by the host's name.
     #[serde(skip)]
-    pub follow_own_name: bool,
+    pub(crate) follow_own_name: bool,
     /// Whether the data folder is an older copy.
     #[serde(skip)]
-    pub restored: bool,
+    pub(crate) restored: bool,
     /// The folder of the configuration file.
     #[serde(skip)]
-    pub folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 /// The format of the log's lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "snake_case")]
-pub enum LogFormat {
+pub(crate) enum LogFormat {
     /// Text on a terminal, JSON otherwise.
     #[default]
     Auto,
@@ -307,7 +307,7 @@ impl Settings {
     ///
     /// # Errors
     /// A sentence that names the file and the key.
-    pub fn load(flags: &Flags) -> anyhow::Result<Self> {
+    pub(crate) fn load(flags: &Flags) -> anyhow::Result<Self> {
         let Some(path) = &flags.config else {
             bail!("no configuration: give --config FILE (`cortado local up` writes one per node)");
         };
@@ -418,7 +418,7 @@ impl Settings {
     ///
     /// # Errors
     /// If the name is unknown, or the reviver can't work with these settings.
-    pub fn reviver(&self) -> anyhow::Result<Arc<dyn Reviver>> {
+    pub(crate) fn reviver(&self) -> anyhow::Result<Option<Arc<dyn Reviver>>> {
         revive::named(&self.reviver, &self.folder, &self.reviver_socket)
     }
 
@@ -426,7 +426,7 @@ impl Settings {
     ///
     /// # Errors
     /// If the name is neither `lan` nor `shared`.
-    pub fn detector_profile(&self) -> anyhow::Result<Profile> {
+    pub(crate) fn detector_profile(&self) -> anyhow::Result<Profile> {
         match self.profile.as_str() {
             "lan" => Ok(Profile::Lan),
             "shared" => Ok(Profile::Shared),
@@ -439,7 +439,7 @@ impl Settings {
     ///
     /// # Errors
     /// If the name resolves only to loopback addresses, and no address in `join` leads out of this host.
-    pub fn find_own_address(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn find_own_address(&mut self) -> anyhow::Result<()> {
         let mut told = String::new();
         while self.follow_own_name && self.advertise.is_none() {
             let why = match own_addresses(self.bind, &self.join) {
@@ -464,44 +464,38 @@ impl Settings {
     }
 
     /// The address that the other nodes use for this node.
-    #[must_use]
-    pub fn advertised(&self) -> IpAddr {
+    pub(crate) fn advertised(&self) -> IpAddr {
         self.advertise.unwrap_or(self.bind)
     }
 
     /// Where browsers reach this node over HTTP, which listens on `port`; `None` if that is not known.
-    #[must_use]
-    pub fn http_addr(&self, port: u16) -> Option<SocketAddr> {
+    pub(crate) fn http_addr(&self, port: u16) -> Option<SocketAddr> {
         let reachable = !self.http_bind.is_loopback() || self.advertised().is_loopback();
         let own = || reachable.then(|| SocketAddr::new(self.advertised(), port));
         self.http_advertise.or_else(own)
     }
 
     /// Where PostgreSQL clients reach this node; `None` without the port, or if that is not known.
-    #[must_use]
-    pub fn pg_addr(&self) -> Option<SocketAddr> {
+    pub(crate) fn pg_addr(&self) -> Option<SocketAddr> {
         let port = self.pg_port?;
         self.pg_advertise.or_else(|| Some(SocketAddr::new(self.http_addr(port)?.ip(), port)))
     }
 
     /// The files of the certificate for HTTP and the PostgreSQL port, and of its key; `None` for plain text.
-    #[must_use]
-    pub fn http_certificate(&self) -> Option<(&Path, &Path)> {
+    pub(crate) fn http_certificate(&self) -> Option<(&Path, &Path)> {
         let own = || self.shows_own_certificate().then_some((&*self.tls.cert, &*self.tls.key));
         self.http_cert.as_deref().zip(self.http_key.as_deref()).or_else(own)
     }
 
     /// Whether HTTP and PostgreSQL clients get the node's own certificate, since they may be on other hosts.
-    #[must_use]
-    pub fn shows_own_certificate(&self) -> bool {
+    pub(crate) fn shows_own_certificate(&self) -> bool {
         let has_port = self.http_port.or(self.pg_port).is_some();
         let is_open = has_port && !self.http_bind.to_canonical().is_loopback();
         is_open && self.http_cert.is_none() && !self.http_plain_text
     }
 
     /// Bytes of memory for jobs.
-    #[must_use]
-    pub fn memory(&self) -> usize {
+    pub(crate) fn memory(&self) -> usize {
         let set = self.memory_mib.map(|mib| mib << 20);
         let bytes =
             set.unwrap_or_else(|| crate::system::machine::memory().map_or(FALLBACK, |all| all / 2));
@@ -509,8 +503,7 @@ impl Settings {
     }
 
     /// Number of threads that parse and fold.
-    #[must_use]
-    pub fn threads(&self) -> usize {
+    pub(crate) fn threads(&self) -> usize {
         self.workers.unwrap_or_else(crate::system::machine::cores).max(1)
     }
 }

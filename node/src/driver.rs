@@ -7,11 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-
-use cortado_core::{Core, ENTRY_RECORD, Effect, Group, Input, Members, MovedRecord, RecordRef};
+use cortado_core::{Core, ENTRY_RECORD, Effect, Group, Input, Members, MovedRecord};
 use cortado_log::{Append, AppendError, Collected, CommitQueue, Committed, Moved, Purge};
-use cortado_membership::{Lead, MemberState, View};
+use cortado_membership::{MemberState, View};
 use cortado_protocol::NodeId;
 use cortado_protocol::access::Access;
 use cortado_protocol::client::ClientResponse;
@@ -26,49 +24,42 @@ use crate::network::clients::{ClientEvent, Clients};
 use crate::network::gossip::Gossip;
 use crate::network::peers::{PeerEvent, Peers};
 use crate::network::refused::{self, Refused};
-use crate::network::webhooks::{Delivered, Webhooks};
+use crate::network::webhooks::Webhooks;
 use crate::storage::state_writer::Keeper;
 use crate::system::clock::{origin, unix_ms};
 use crate::telemetry::health::Ping;
 use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::monitor::Snapshot;
 use crate::telemetry::watch::Beat;
-use crate::workers::{Done, Workers};
+use crate::workers::Workers;
 
 /// Appends, or events of links, that one turn takes. What follows from them shares its syncs and its packets.
 const BATCH: usize = 256;
 
 /// The sources of inputs.
-pub struct Inputs {
+pub(crate) struct Inputs {
     /// Events of links.
-    pub peers: Receiver<PeerEvent>,
+    pub(crate) peers: Receiver<PeerEvent>,
     /// Events of clients.
-    pub clients: Receiver<ClientEvent>,
+    pub(crate) clients: Receiver<ClientEvent>,
     /// Changes of the membership.
-    pub views: watch::Receiver<View>,
+    pub(crate) views: watch::Receiver<View>,
     /// Synced appends of the log.
-    pub log: UnboundedReceiver<Committed<u64>>,
-    /// Tickets of written state files.
-    pub saved: UnboundedReceiver<u64>,
-    /// Damaged records.
-    pub damaged: UnboundedReceiver<(RecordRef, Bytes)>,
-    /// Whether the disk is full.
-    pub space: crate::storage::space::Space,
-    /// Outputs of the workers' tasks.
-    pub tasks: UnboundedReceiver<Done>,
-    /// Outcomes of deliveries to webhooks.
-    pub delivered: UnboundedReceiver<Delivered>,
+    pub(crate) log: UnboundedReceiver<Committed<u64>>,
+    /// What the node's other threads and tasks report: written state files, outputs of the workers, deliveries to
+    /// webhooks, damaged records, and whether the disk is full.
+    pub(crate) reports: UnboundedReceiver<Input>,
     /// Health checks, which ask whether the loop turns.
-    pub pings: Receiver<Ping>,
+    pub(crate) pings: Receiver<Ping>,
     /// Requests for metrics.
-    pub snapshots: Receiver<oneshot::Sender<Snapshot>>,
+    pub(crate) snapshots: Receiver<oneshot::Sender<Snapshot>>,
     /// Orders of the operator.
-    pub stop: watch::Receiver<Stop>,
+    pub(crate) stop: watch::Receiver<Stop>,
 }
 
 /// The operator's order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stop {
+pub(crate) enum Stop {
     /// Continue.
     No,
     /// Hand over, then leave.
@@ -78,50 +69,48 @@ pub enum Stop {
 }
 
 /// The node's core, and everything that carries its effects out.
-pub struct Driver {
+pub(crate) struct Driver {
     /// Shared with the diallers, which ask for the number to resume at.
-    pub core: Arc<Mutex<Core>>,
+    pub(crate) core: Arc<Mutex<Core>>,
     /// This node's name.
-    pub me: NodeId,
+    pub(crate) me: NodeId,
     /// Links to the others.
-    pub peers: Peers,
+    pub(crate) peers: Peers,
     /// Client streams.
-    pub clients: Clients,
+    pub(crate) clients: Clients,
     /// Failure detector and election.
-    pub gossip: Gossip,
-    /// The supervisor.
-    pub leaders: watch::Receiver<Lead>,
+    pub(crate) gossip: Gossip,
     /// The log's writer.
-    pub log: CommitQueue<u64>,
+    pub(crate) log: CommitQueue<u64>,
     /// Writes the state files.
-    pub keeper: Keeper,
+    pub(crate) keeper: Keeper,
     /// The certificates of nodes.
-    pub register: Register,
+    pub(crate) register: Register,
     /// Tokens and revocations, for HTTP.
-    pub access: watch::Sender<Access>,
+    pub(crate) access: watch::Sender<Access>,
     /// Tells HTTP of [`Core::may_lack_tokens`].
-    pub may_lack_tokens: Arc<AtomicBool>,
+    pub(crate) may_lack_tokens: Arc<AtomicBool>,
     /// The engine's threads.
-    pub workers: Workers,
+    pub(crate) workers: Workers,
     /// Sends rows of streams.
-    pub webhooks: Webhooks,
+    pub(crate) webhooks: Webhooks,
     /// Shows that the loop turns.
-    pub beat: Beat,
+    pub(crate) beat: Beat,
     /// Stalls the loop on request, for a node that can be disturbed.
-    pub stall: Option<Switch>,
+    pub(crate) stall: Option<Switch>,
     /// Tickets of appends that the log's full queue refused.
-    pub refused: Vec<u64>,
+    pub(crate) refused: Vec<u64>,
     /// Records that the log refused.
-    pub full: Seldom,
+    pub(crate) full: Seldom,
     /// Groups whose records the log may drop, once its queue has room.
-    pub forgotten: VecDeque<Group>,
+    pub(crate) forgotten: VecDeque<Group>,
     /// Segments whose records were moved and that the log may delete, once its queue has room.
-    pub released: VecDeque<u32>,
+    pub(crate) released: VecDeque<u32>,
 }
 
 /// Why the driver ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub(crate) enum Ended {
     /// Everything was handed over.
     Drained,
     /// The operator stopped it.
@@ -132,7 +121,7 @@ pub enum Ended {
 
 impl Driver {
     /// Runs until the operator stops the node or everything is handed over.
-    pub async fn run(&mut self, mut inputs: Inputs) -> Ended {
+    pub(crate) async fn run(&mut self, mut inputs: Inputs) -> Ended {
         let start = origin();
         let mut refused = Refused::new(Instant::now());
         let mut effects = Vec::new();
@@ -156,11 +145,7 @@ impl Driver {
                 _ = inputs.log.recv_many(&mut committed, BATCH) => {
                     next = from_log(&mut committed, &mut self.full);
                 }
-                Some(ticket) = inputs.saved.recv() => next.push(Input::Saved(ticket)),
-                Some((id, output)) = inputs.tasks.recv() => next.push(Input::TaskDone(id, output)),
-                Some(Delivered { ticket, job, result }) = inputs.delivered.recv() => {
-                    next.push(Input::Delivered { ticket, job, result });
-                }
+                Some(input) = inputs.reports.recv() => next.push(input),
                 Some(event) = inputs.clients.recv() => {
                     span = event.span;
                     next.push(event.input);
@@ -177,10 +162,6 @@ impl Driver {
                     Stop::Drain => next.push(Input::Drain),
                     Stop::No => {}
                 },
-                Some((record, head)) = inputs.damaged.recv() => {
-                    next.push(Input::Damaged(record, head));
-                }
-                Some(is_full) = inputs.space.changed() => next.push(Input::DiskFull(is_full)),
                 Some(ping) = inputs.pings.recv() => {
                     // The requester may have given up.
                     let _ = ping.send(lock(&self.core).why_not_ready());
@@ -203,9 +184,7 @@ impl Driver {
                     tick.as_mut().reset(due);
                 }
             }
-            if refused.is_due(Instant::now()) {
-                refused.tell(Instant::now(), self.refused());
-            }
+            refused.tell_if_due(Instant::now(), || self.refused());
             loop {
                 for effect in effects.drain(..) {
                     if self.carry_out(effect) {
@@ -250,9 +229,7 @@ impl Driver {
     }
 
     fn snapshot(&self, inputs: &Inputs) -> Snapshot {
-        let core = lock(&self.core);
-        let metrics = core.metrics();
-        drop(core);
+        let metrics = lock(&self.core).metrics();
         let mut load = self.clients.load().to_vec();
         let (clients, peers) = (&inputs.clients, &inputs.peers);
         load.push(("client_events", clients.len(), clients.max_capacity()));
@@ -264,7 +241,7 @@ impl Driver {
 
     /// What all ports have refused since the start.
     pub(crate) fn refused(&self) -> refused::Totals {
-        let (gossip, datagrams) = self.gossip.refused();
+        let (gossip, datagrams) = self.gossip.refused.borrow().clone();
         refused::totals(self.peers.refusals(), self.clients.refusals(), gossip, datagrams)
     }
 
@@ -289,13 +266,11 @@ impl Driver {
             Effect::Forget(group) => self.forgotten.push_back(group),
             Effect::Release(segment) => self.released.push_back(segment),
             Effect::Purge { ticket, records } => {
-                self.log.try_purge(Purge {
-                    unwanted: Box::new(move |head| records.has(head)),
-                    tag: ticket,
-                });
+                let unwanted = Box::new(move |head: &[u8]| records.has(head));
+                self.log.try_purge(Purge { unwanted, tag: ticket });
             }
             Effect::Save { ticket, file, offset, bytes } => {
-                self.keeper.write_from(&file.name(), Some(ticket), offset, bytes);
+                self.keeper.write(&file.name(), Some(ticket), offset, bytes);
             }
             Effect::Run(id, task) => self.workers.run(id, *task),
             Effect::Deliver { ticket, job, target, key, body, unix_ms } => {
@@ -304,7 +279,7 @@ impl Driver {
             Effect::Reply(ticket, mut response, tail) => {
                 // The core knows the members, and the membership knows the supervisor.
                 if let ClientResponse::Cluster(view) = &mut *response {
-                    let lead = self.leaders.borrow();
+                    let lead = self.gossip.leaders.borrow();
                     view.supervisor = lead.leader.map(|leader| (leader, lead.term));
                     view.crash_looping = lead.crash_looping();
                 }
@@ -312,9 +287,7 @@ impl Driver {
             }
             Effect::BatchReply(ticket, reply) => self.clients.batch_reply(ticket, &reply),
             Effect::Draining => self.gossip.set_draining(true),
-            Effect::Unreached { nodes, cut_off } => {
-                self.gossip.health().set_unreached(nodes, cut_off);
-            }
+            Effect::Unreached { nodes, cut_off } => self.gossip.set_unreached(nodes, cut_off),
             Effect::Departed { members, barred } => {
                 self.register.bar(barred);
                 self.gossip.forget(members);
@@ -360,9 +333,7 @@ fn from_log(committed: &mut Vec<Committed<u64>>, full: &mut Seldom) -> Vec<Input
     let mut inputs = Vec::new();
     for done in committed.drain(..) {
         match done {
-            Committed::Stored { tag, record } => {
-                appended.push((tag, record));
-            }
+            Committed::Stored { tag, record } => appended.push((tag, record)),
             Committed::Refused { tag, error } => match error {
                 AppendError::Full | AppendError::TooLarge { .. } => {
                     if let Some(records) = full.one_more(Instant::now()) {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cortado_coordinator::Streams;
-use cortado_core::{Budget, Config, Core};
+use cortado_core::{Budget, Config, Core, Input};
 use cortado_http::{Certificate, Http};
 use cortado_local::NodeDir;
 use cortado_log::{Committer, LogConfig};
@@ -40,10 +40,10 @@ use crate::network::webhooks::Webhooks;
 use crate::storage::crash_marker::{self, Notes};
 use crate::storage::disk::{Disk, NodeState};
 use crate::storage::scratch::ScratchSpace;
-use crate::storage::scrub::{Pace, Scrub};
-use crate::storage::space::Space;
+use crate::storage::scrub::{self, Pace};
+use crate::storage::space;
 use crate::storage::state_writer::Keeper;
-use crate::supervision::supervisor::{Supervision, Surroundings};
+use crate::supervision::supervisor::supervise;
 use crate::system::clock::unix_ms;
 use crate::system::priority::behind;
 use crate::system::runtime::SideRuntime;
@@ -55,7 +55,7 @@ use crate::telemetry::log_throttle::Seldom;
 use crate::telemetry::meters::Meters;
 use crate::telemetry::monitor::{NodeMonitor, Running};
 use crate::telemetry::traces::Traces;
-use crate::telemetry::watch::{Beat, Watch};
+use crate::telemetry::watch::{self as health_watch, Beat};
 use crate::workers::{Workers, long_tasks};
 
 /// Appends that may wait for the log's thread before more are refused.
@@ -77,7 +77,7 @@ impl Memory for OnDisk {
 
     fn known(&self, peers: Vec<KnownPeer>) {
         let bytes = cortado_protocol::frame::to_postcard(&peers);
-        self.1.write(crate::storage::disk::PEERS, None, bytes);
+        self.1.write(crate::storage::disk::PEERS, None, 0, bytes);
     }
 }
 
@@ -85,7 +85,7 @@ impl Memory for OnDisk {
 ///
 /// # Errors
 /// If it can't start, with a sentence that says what to do.
-pub async fn run(
+pub(crate) async fn run(
     settings: Settings,
     stop: watch::Receiver<Stop>,
     reloads: watch::Receiver<Option<Settings>>,
@@ -93,9 +93,9 @@ pub async fn run(
     let tls = load_certificates(&settings.cluster, settings.node, &settings.tls)?;
     let certificate = tokio::spawn(look_at_certificate(tls.clone()));
     let seed = uuid::Uuid::new_v4().as_u128();
-    let chaos =
-        settings.allow_chaos.then(|| Chaos::new(seed as u64, settings.disk_reserve_mib << 20));
-    let faults = chaos.as_ref().map(|chaos| chaos.network().clone());
+    let reserve_bytes = settings.disk_reserve_mib << 20;
+    let chaos = settings.allow_chaos.then(|| Chaos::new(seed as u64, reserve_bytes));
+    let faults = chaos.as_ref().map(|chaos| chaos.network.clone());
     let disk = Disk::open(&settings.data, (&settings.cluster, settings.node), chaos.as_ref())?;
     NodeDir::new(&settings.folder).claim().context("can't write down this node's process")?;
     let health = HealthPort::open(&settings.data, disk.state.clone())
@@ -104,7 +104,7 @@ pub async fn run(
     if settings.max_protocol.is_some() {
         tracing::warn!("max_protocol has no effect, since a cluster runs one release: remove it");
     }
-    if !await_release(&settings, (&disk, &tls), health.doctor(), stop.clone()).await? {
+    if !await_release(&settings, (&disk, &tls), health.doctor.clone(), stop.clone()).await? {
         return Ok(());
     }
     // This may take long. The health check says meanwhile that the node starts, so nobody kills it.
@@ -115,15 +115,13 @@ pub async fn run(
 
     let history = History::new(generation);
     let authorities = Authorities::new(settings.webhook_ca.as_deref())?;
-    let (meters, exporter) = match &settings.otlp_endpoint {
-        None => (Meters::default(), None),
-        Some(url) => {
-            let post = Post::new(&authorities, Gate::open());
-            let (traces, exporter) =
-                Traces::start(post, url.clone(), &settings.cluster, settings.node);
-            (Meters::default().traced(traces), Some(exporter))
-        }
-    };
+    let mut meters = Meters::default();
+    let exporter = settings.otlp_endpoint.clone().map(|url| {
+        let post = Post::new(&authorities, Gate::open());
+        let (traces, exporter) = Traces::start(post, url, &settings.cluster, settings.node);
+        meters.traces = traces;
+        exporter
+    });
     let meters = Arc::new(meters);
     let config = http_config(&settings)?;
     let of_http = config.certificate.clone();
@@ -132,7 +130,7 @@ pub async fn run(
     tokio::spawn(follow_files(tls.clone(), of_http, new_expiry, reloads));
     let monitor = Arc::new(NodeMonitor {
         node: settings.node,
-        doctor: health.doctor(),
+        doctor: health.doctor.clone(),
         history: history.clone(),
         meters: Arc::clone(&meters),
         tls: tls.clone(),
@@ -150,8 +148,8 @@ pub async fn run(
     let register = tls.register().clone();
     register.bar(barred);
     register.bar(core.access().revoked());
-    let (saved, state_events) = mpsc::unbounded_channel();
-    let keeper = Keeper::start(disk.clone(), saved)?;
+    let (report, reports) = mpsc::unbounded_channel();
+    let keeper = Keeper::start(disk.clone(), report.clone())?;
 
     history.record(Happening::Started { generation });
     let bind = |port| SocketAddr::new(settings.bind, port);
@@ -169,30 +167,25 @@ pub async fn run(
         faults: faults.clone(),
     };
     let join = |me| {
-        let memory = OnDisk(disk.state.clone(), keeper.keeper());
+        let memory = OnDisk(disk.state.clone(), keeper.keeper.clone());
         let gossip = Gossip::start(GossipConfig { me, ..config.clone() }, memory);
         gossip.inspect(|gossip| gossip.forget(departed.clone()))
     };
-    let log_config =
-        LogConfig { reserve_bytes: settings.disk_reserve_mib << 20, ..LogConfig::default() };
+    let log_config = LogConfig { reserve_bytes, ..LogConfig::default() };
     let needs_all = core.copies().replicas == 1 && !settings.restored;
     let (log, joined) =
         beside_slow(|| disk.open_log(log_config, seed, needs_all, &mut core), || join(me))?;
     let log = log?;
     let log_id = LogId(log.log_id());
 
-    let (done, tasks) = mpsc::unbounded_channel();
-    let threads = settings.threads();
-    let scratch =
-        ScratchSpace::new(settings.node, settings.data.clone(), settings.disk_reserve_mib << 20);
-    let workers =
-        Workers::start(threads, (&log.reader(), &scratch), &done, &meters, &notes.at_work())?;
-    let (webhooks, delivered) = Webhooks::new(&authorities, &settings.webhook_allow);
-    let (found, damaged) = mpsc::unbounded_channel();
-    let space = Space::watch(log.reader(), settings.disk_reserve_mib << 20);
-    let scrub = Scrub::start(log.reader(), Pace::default(), move |record, head| {
+    let scratch = ScratchSpace::new(settings.node, settings.data.clone(), reserve_bytes);
+    let (threads, reader) = (settings.threads(), log.reader());
+    let workers = Workers::start(threads, (&reader, &scratch), &report, &meters, &notes.at_work)?;
+    let webhooks = Webhooks::new(&authorities, &settings.webhook_allow, report.clone());
+    let space = space::watch(log.reader(), reserve_bytes, report.clone());
+    let scrub = scrub::start(reader, Pace::default(), move |record, head| {
         // Fails only while the process ends.
-        let _ = found.send((record, head));
+        let _ = report.send(Input::Damaged(record, head));
     })?;
     let (committed, log_events) = mpsc::unbounded_channel();
     let committer = behind(|| {
@@ -235,27 +228,27 @@ pub async fn run(
     let me = Identity { starting: false, peer_port, client_port, ..me };
     let gossip = joined.unwrap_or_else(|| join(me))?;
     gossip.set_started(me).await;
-    let stall = chaos.as_ref().map(|chaos| chaos.stall().clone());
+    let stall = chaos.as_ref().map(|chaos| chaos.stall.clone());
     if let Some(chaos) = chaos {
         tracing::warn!("clients may disturb this node on purpose (--allow-chaos)");
-        chaos.follow(gossip.views());
+        chaos.follow(gossip.views.clone());
     }
     let (wanted, snapshots) = mpsc::channel(1);
     let inside = clients.inside();
     monitor.running.get_or_init(|| Running {
         inside: Arc::clone(&inside),
-        views: gossip.views(),
-        leaders: gossip.leaders(),
+        views: gossip.views.clone(),
+        leaders: gossip.leaders.clone(),
         snapshots: wanted,
         log: committer.meter(),
     });
     http.started(cortado_http::Started {
         node: inside,
-        views: gossip.views(),
+        views: gossip.views.clone(),
         access: tokens,
         may_lack_tokens: Arc::clone(&may_lack_tokens),
         data: settings.data.clone(),
-        reserve: settings.disk_reserve_mib << 20,
+        reserve: reserve_bytes,
     });
     if let Some(page) = http.page() {
         tracing::info!(%page, "answers over HTTP");
@@ -264,40 +257,30 @@ pub async fn run(
         .context("can't start the compactor")?;
     tracing::info!(node = %settings.node, cluster = %settings.cluster, generation, "started");
 
-    let surroundings = Surroundings {
-        views: gossip.views(),
-        leaders: gossip.leaders(),
-        history,
-        troubles: gossip.troubles(),
-    };
-    let supervision = Supervision::start(settings.node, Arc::clone(&reviver), surroundings);
+    let supervision =
+        reviver.clone().map(|reviver| supervise(settings.node, reviver, &gossip, history));
 
     let inputs = Inputs {
         peers: peer_events,
         clients: client_events,
-        views: gossip.views(),
+        views: gossip.views.clone(),
         log: log_events,
-        saved: state_events,
-        delivered,
-        damaged,
-        space,
-        tasks,
+        reports,
         stop: stop.clone(),
         pings: health.started(),
         snapshots,
     };
     let beat = Beat::default();
-    let watch = Watch::start(beat.clone(), committer.busy(), gossip.health())
+    let watch = health_watch::start(beat.clone(), committer.busy(), gossip.reporter.clone())
         .context("can't watch this node's health")?;
     let driver = Driver {
         core,
-        leaders: gossip.leaders(),
         me: settings.node,
         peers,
         clients,
         gossip,
         log: committer.queue(),
-        keeper: keeper.keeper(),
+        keeper: keeper.keeper.clone(),
         register,
         access,
         may_lack_tokens,
@@ -314,10 +297,11 @@ pub async fn run(
     let drain_limit = Duration::from_secs(settings.drain_seconds);
     let running = tokio::spawn(run_bounded(driver, inputs, stop, drain_limit));
     let (driver, ended) = running.await.context("the node's loop failed")?;
+    drop(space);
     drop(supervision);
     drop(watch);
     drop(scrub);
-    if ended != Ended::DetectorStopped {
+    if let Some(reviver) = reviver.filter(|_| ended != Ended::DetectorStopped) {
         // Before other nodes can see that this one ends.
         reviver.retire(settings.node);
     }
@@ -537,9 +521,7 @@ async fn follow_files(
         });
         match renewed {
             Ok(()) => tracing::info!("read certificates, authorities and what to log again"),
-            Err(error) => {
-                tracing::error!("certificates stay as they were: {}", sentence(&error));
-            }
+            Err(error) => tracing::error!("certificates stay as they were: {}", sentence(&error)),
         }
     }
 }
@@ -575,12 +557,8 @@ async fn look_at_certificate(tls: NodeTls) {
 fn load_certificates(cluster: &str, node: NodeId, files: &TlsFiles) -> anyhow::Result<NodeTls> {
     let tls = NodeTls::load(cluster, &files.cert, &files.key, &files.peer_ca, &files.client_ca)?;
     if tls.node() != node {
-        bail!(
-            "node = \"{}\", but the certificate {} is for '{}'",
-            node,
-            files.cert.display(),
-            tls.node()
-        );
+        let (file, other) = (files.cert.display(), tls.node());
+        bail!("node = \"{node}\", but the certificate {file} is for '{other}'");
     }
     Ok(tls)
 }

@@ -1,9 +1,9 @@
 //! The data folder: the log, the state files, and the search for damage.
 
-pub mod crash_marker;
-pub mod disk;
+pub(crate) mod crash_marker;
+pub(crate) mod disk;
 mod original;
-pub mod scratch;
-pub mod scrub;
-pub mod space;
-pub mod state_writer;
+pub(crate) mod scratch;
+pub(crate) mod scrub;
+pub(crate) mod space;
+pub(crate) mod state_writer;

@@ -1,4 +1,4 @@
 //! Brings dead peers back.
 
-pub mod revive;
-pub mod supervisor;
+pub(crate) mod revive;
+pub(crate) mod supervisor;

@@ -1,7 +1,8 @@
 //! What a node takes from its operating system: time, memory and processors.
 
-pub mod clock;
+pub(crate) mod background;
+pub(crate) mod clock;
 pub(crate) mod confinement;
-pub mod machine;
-pub mod priority;
+pub(crate) mod machine;
+pub(crate) mod priority;
 pub(crate) mod runtime;

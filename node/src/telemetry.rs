@@ -1,11 +1,11 @@
 //! What a node tells operators: its log, metrics, traces and health.
 
-pub mod error_text;
-pub mod health;
-pub mod history;
-pub mod log_throttle;
-pub mod logging;
-pub mod meters;
-pub mod monitor;
-pub mod traces;
-pub mod watch;
+pub(crate) mod error_text;
+pub(crate) mod health;
+pub(crate) mod history;
+pub(crate) mod log_throttle;
+pub(crate) mod logging;
+pub(crate) mod meters;
+pub(crate) mod monitor;
+pub(crate) mod traces;
+pub(crate) mod watch;

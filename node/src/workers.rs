@@ -10,22 +10,19 @@ use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use cortado_core::RecordRef;
 use cortado_core::task::{Records, Task, TaskOutput, execute};
+use cortado_core::{Input, RecordRef};
 use cortado_engine::{ScratchError, ScratchFile};
 use cortado_log::LogReader;
 use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
 
-pub use self::run_queue::long_tasks;
+pub(crate) use self::run_queue::long_tasks;
 use self::run_queue::{RunQueue, Waiting, is_quick};
 use crate::storage::crash_marker::AtWork;
 use crate::storage::scratch::ScratchSpace;
 use crate::system::priority::step_back;
 use crate::telemetry::meters::Meters;
-
-/// A task's number and its output.
-pub type Done = (u64, TaskOutput);
 
 /// Threads that plan jobs, views and new schema sets, so that a slow statement does not hold up all others.
 const PLANNERS: usize = 3;
@@ -36,7 +33,7 @@ const STACK_BYTES: usize = 16 << 20;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Fixed pools of threads, each of which runs its tasks in the order of `run_queue.rs`. Planning can't pause, so it has its own.
-pub struct Workers {
+pub(crate) struct Workers {
     /// The tasks of jobs and statements. They take no thread of the other pools.
     jobs: Arc<Queue>,
     /// The long tasks of streams, and their short ones that are bulk.
@@ -64,7 +61,7 @@ struct LogRecords {
     stopping: Arc<AtomicBool>,
     /// Held by the thread that maps a batch which takes much memory.
     alone: Arc<Mutex<()>>,
-    done: UnboundedSender<Done>,
+    done: UnboundedSender<Input>,
     meters: Arc<Meters>,
     at_work: AtWork,
     /// Time of other tasks that this thread has run within the present one.
@@ -149,12 +146,12 @@ impl LogRecords {
         self.slice.set(Slice::first(reads, account));
         let output = self.perform(task);
         self.queue.done(id, short);
-        let _ = self.done.send((id, output));
+        let _ = self.done.send(Input::TaskDone(id, output));
     }
 
     /// Runs a task, and measures its time without that of the tasks within it.
     fn perform(&self, task: Task) -> TaskOutput {
-        let (kind, began, traces) = (task.name(), Instant::now(), self.meters.traces());
+        let (kind, began, traces) = (task.name(), Instant::now(), &self.meters.traces);
         let trace = task.of();
         let outer = self.within.replace(Duration::ZERO);
         let at_work = trace.map(|(job, _)| self.at_work.begin(job, kind));
@@ -213,13 +210,10 @@ impl Queue {
 
 impl Workers {
     /// Starts three pools of `count` threads, at least one, and the threads that plan.
-    ///
-    /// # Errors
-    /// If the system refuses a thread.
-    pub fn start(
+    pub(crate) fn start(
         count: usize,
         (log, scratch): (&LogReader, &Arc<ScratchSpace>),
-        done: &UnboundedSender<Done>,
+        done: &UnboundedSender<Input>,
         meters: &Arc<Meters>,
         at_work: &AtWork,
     ) -> io::Result<Self> {
@@ -255,14 +249,13 @@ impl Workers {
             workers.threads.push(thread(name).spawn(move || run(&records))?);
         }
         let pools = pools.map(|(_, queue)| records(queue));
-        workers
-            .threads
-            .push(Builder::new().name("guests".to_owned()).spawn(move || admit_guests(&pools))?);
+        let guests = Builder::new().name("guests".to_owned()).spawn(move || admit_guests(&pools));
+        workers.threads.push(guests?);
         Ok(workers)
     }
 
     /// Queues a task.
-    pub fn run(&self, id: u64, task: Task) {
+    pub(crate) fn run(&self, id: u64, task: Task) {
         let queue = match &task {
             Task::Plan(planning) if planning.holds_events() => &self.stream_plannings,
             Task::Plan(_) => &self.plannings,

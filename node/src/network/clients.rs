@@ -28,9 +28,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use gate::Gate;
-pub use inside::InsideGate;
+pub(crate) use inside::InsideGate;
 use share::Shares;
-pub use shared::ClientEvent;
+pub(crate) use shared::ClientEvent;
 use shared::{BATCHES, Shared, Waiting};
 
 use crate::chaos::Chaos;
@@ -38,7 +38,7 @@ use crate::telemetry::history::History;
 use crate::telemetry::meters::Meters;
 
 /// Events that the core has not taken yet. While so many wait, no client is read.
-pub const EVENTS: usize = 256;
+pub(crate) const EVENTS: usize = 256;
 /// Buffers kept for later batches.
 const BUFFERS: usize = 8;
 /// Requests read and not yet answered.
@@ -48,20 +48,19 @@ const CONNECTIONS: usize = 1024;
 
 /// The settings of the port for clients.
 #[derive(Clone, Copy)]
-pub struct ClientsConfig<'c> {
+pub(crate) struct ClientsConfig<'c> {
     /// Its address.
-    pub bind: SocketAddr,
+    pub(crate) bind: SocketAddr,
     /// This node's certificate and the authorities.
-    pub tls: &'c NodeTls,
+    pub(crate) tls: &'c NodeTls,
     /// Most bytes of requests, and as many of batches, that are read and not answered.
-    pub room: usize,
+    pub(crate) room: usize,
     /// Runs the statements that clients leave to this node.
-    pub sessions: Option<&'c Sessions>,
+    pub(crate) sessions: Option<&'c Sessions>,
 }
 
 /// The port for clients. Dropping it closes the port; [`Clients::stop`] also waits for the tasks.
-#[derive(Debug)]
-pub struct Clients {
+pub(crate) struct Clients {
     shared: Arc<Shared>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
@@ -73,7 +72,7 @@ impl Clients {
     ///
     /// # Errors
     /// If the port or the certificates can't be used.
-    pub fn start(
+    pub(crate) fn start(
         ClientsConfig { bind, tls, room, sessions }: ClientsConfig<'_>,
         history: History,
         chaos: Option<Chaos>,
@@ -100,15 +99,12 @@ impl Clients {
     }
 
     /// The address it listens on, with the real port.
-    ///
-    /// # Errors
-    /// If the system does not say.
-    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+    pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
         self.shared.endpoint.local_addr()
     }
 
     /// Answers a request. Does nothing if the client is gone.
-    pub fn reply(&self, ticket: u64, response: &ClientResponse, tail: &[u8]) {
+    pub(crate) fn reply(&self, ticket: u64, response: &ClientResponse, tail: &[u8]) {
         let waiting = lock(&self.shared.waiting).remove(&ticket);
         // The client may have left meanwhile.
         match waiting {
@@ -123,7 +119,7 @@ impl Clients {
     }
 
     /// Answers a batch. Does nothing if the client is gone.
-    pub fn batch_reply(&self, ticket: u64, reply: &BatchReply) {
+    pub(crate) fn batch_reply(&self, ticket: u64, reply: &BatchReply) {
         let waiting = lock(&self.shared.waiting).remove(&ticket);
         match waiting {
             Some(Waiting::Batch(arrival, answers, room)) => {
@@ -141,26 +137,23 @@ impl Clients {
     }
 
     /// Sends requests to this node as a client does, from within this process.
-    #[must_use]
-    pub fn inside(&self) -> Arc<InsideGate> {
+    pub(crate) fn inside(&self) -> Arc<InsideGate> {
         Arc::new(InsideGate::new(Arc::clone(&self.shared)))
     }
 
     /// Requests and batches that are read and not answered, and their limits.
-    #[must_use]
-    pub fn load(&self) -> [(&'static str, usize, usize); 2] {
+    pub(crate) fn load(&self) -> [(&'static str, usize, usize); 2] {
         let Shared { requests, batches, .. } = &*self.shared;
         [("requests", requests.taken(), REQUESTS), ("batches", batches.taken(), BATCHES)]
     }
 
     /// Connections refused, by kind.
-    #[must_use]
-    pub fn refusals(&self) -> Vec<(Refusal, u64)> {
+    pub(crate) fn refusals(&self) -> Vec<(Refusal, u64)> {
         self.shared.endpoint.refusals().counts().collect()
     }
 
     /// Ends all connections and waits for their tasks. No event follows.
-    pub async fn stop(mut self) {
+    pub(crate) async fn stop(mut self) {
         self.stopping.send_replace(true);
         // The panic hook has logged a panic of the task.
         let _ = (&mut self.task).await;

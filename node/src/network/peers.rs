@@ -37,16 +37,15 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use shared::Shared;
-pub use shared::{PeerEvent, PeersConfig, Resume};
+pub(crate) use shared::{PeerEvent, PeersConfig, Resume};
 
 /// Events that the core has not taken yet. While so many wait, no peer is read.
-pub const EVENTS: usize = 256;
+pub(crate) const EVENTS: usize = 256;
 
 type Targets = Vec<(NodeId, SocketAddr)>;
 
 /// All links of this node. Dropping it closes them; [`Peers::stop`] also waits for their tasks.
-#[derive(Debug)]
-pub struct Peers {
+pub(crate) struct Peers {
     shared: Arc<Shared>,
     /// `None` ends all links.
     targets: watch::Sender<Option<Targets>>,
@@ -58,7 +57,7 @@ impl Peers {
     ///
     /// # Errors
     /// If the port or the certificates can't be used.
-    pub fn start(
+    pub(crate) fn start(
         config: PeersConfig,
         resume: Resume,
         events: mpsc::Sender<PeerEvent>,
@@ -83,16 +82,13 @@ impl Peers {
     }
 
     /// The address it listens on, with the real port.
-    ///
-    /// # Errors
-    /// If the system does not say.
-    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+    pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
         self.shared.endpoint.local_addr()
     }
 
     /// Keeps a link to each of these nodes and closes all others. A link whose address changed is
     /// dialled again.
-    pub fn set_targets(&self, targets: Vec<(NodeId, SocketAddr)>) {
+    pub(crate) fn set_targets(&self, targets: Vec<(NodeId, SocketAddr)>) {
         self.targets.send_if_modified(|wanted| {
             let old = wanted.replace(targets);
             old != *wanted
@@ -105,7 +101,7 @@ impl Peers {
     /// Numbers must be consecutive, and begin at most at the number that the peer expects. A
     /// message that leaves a gap is dropped: the core sent it before it received `LinkDown` and
     /// `LinkUp`, and sends it again after these.
-    pub fn send(&self, peer: NodeId, frame: Bytes) {
+    pub(crate) fn send(&self, peer: NodeId, frame: Bytes) {
         let mut links = lock(&self.shared.links);
         let Some(link) = links.get_mut(&peer) else { return };
         if let Some(seq) = message_number(&frame) {
@@ -119,22 +115,21 @@ impl Peers {
     }
 
     /// Answers [`PeerEvent::Inbound`]: the peer continues at `next`.
-    pub fn welcome(&self, conn: u64, next: u64) {
+    pub(crate) fn welcome(&self, conn: u64, next: u64) {
         if let Some(answers) = lock(&self.shared.inbound).get(&conn) {
             answers.welcome(self.shared.greeting(next));
         }
     }
 
     /// Acknowledges everything below `next`, with the next message to that peer or after a short delay.
-    pub fn ack(&self, conn: u64, next: u64) {
+    pub(crate) fn ack(&self, conn: u64, next: u64) {
         if let Some(answers) = lock(&self.shared.inbound).get(&conn) {
             answers.ack(next);
         }
     }
 
     /// Refusals by kind: connections that this node refused, and its failed dials.
-    #[must_use]
-    pub fn refusals(&self) -> Vec<(Refusal, u64)> {
+    pub(crate) fn refusals(&self) -> Vec<(Refusal, u64)> {
         let mut counts: Vec<(Refusal, u64)> = self.shared.endpoint.refusals().counts().collect();
         for (kind, count) in self.shared.dial_refusals.counts() {
             match counts.iter_mut().find(|(known, _)| *known == kind) {
@@ -146,7 +141,7 @@ impl Peers {
     }
 
     /// Ends all links and waits for their tasks. No event follows.
-    pub async fn stop(mut self) {
+    pub(crate) async fn stop(mut self) {
         self.targets.send_replace(None);
         // The panic hook has logged a panic of the task.
         let _ = (&mut self.task).await;

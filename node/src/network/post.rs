@@ -20,18 +20,16 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use tokio::sync::OnceCell;
 
-pub use gate::Gate;
+pub(crate) use gate::Gate;
 
-/// Time for an answer.
-const ANSWER: Duration = Duration::from_secs(10);
-/// The same for a webhook, which may work before it answers. Standard Webhooks recommends 15 to 30 s.
+/// Time for the answer of a webhook, which may work before it answers. Standard Webhooks recommends 15 to 30 s.
 const WEBHOOK_ANSWER: Duration = Duration::from_secs(30);
 /// Most bytes of an answer that are read, so that its connection can be used again.
 const ANSWER_BYTES: usize = 64 << 10;
 
 /// The authorities that vouch for servers. Cheap to clone.
 #[derive(Clone)]
-pub struct Authorities(Arc<OnceCell<Arc<RootCertStore>>>);
+pub(crate) struct Authorities(Arc<OnceCell<Arc<RootCertStore>>>);
 
 impl Authorities {
     /// Those in the file (PEM), or those of the system. Those are read at the first request: most nodes send
@@ -39,7 +37,7 @@ impl Authorities {
     ///
     /// # Errors
     /// If the file can't be read, or has no certificate.
-    pub fn new(file: Option<&Path>) -> anyhow::Result<Self> {
+    pub(crate) fn new(file: Option<&Path>) -> anyhow::Result<Self> {
         let Some(file) = file else { return Ok(Self(Arc::default())) };
         let roots = read(file).with_context(|| format!("webhook_ca in {}", file.display()))?;
         Ok(Self(Arc::new(Arc::new(roots).into())))
@@ -54,7 +52,7 @@ impl Authorities {
 /// Keeps connections for later requests. They have passed its gate, so no other `Post` shares them. Cheap to
 /// clone.
 #[derive(Clone)]
-pub struct Post {
+pub(crate) struct Post {
     authorities: Authorities,
     gate: Gate,
     connections: Arc<OnceCell<Connections>>,
@@ -62,18 +60,18 @@ pub struct Post {
 
 /// What a server has answered.
 #[derive(Debug)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// Its status.
-    pub status: StatusCode,
+    pub(crate) status: StatusCode,
     /// How long the server wants no requests (`Retry-After`).
-    pub pause: Option<Duration>,
+    pub(crate) pause: Option<Duration>,
     /// Its body; empty if that is too long or breaks off.
-    pub body: Bytes,
+    pub(crate) body: Bytes,
 }
 
 /// Why a server has not answered. No text has the path of the URL, which may be a secret.
 #[derive(Debug, thiserror::Error)]
-pub enum PostError {
+pub(crate) enum PostError {
     /// No request over TLS can succeed until the operator acts.
     #[error(
         "this node knows no authority that vouches for servers: set webhook_ca in its configuration, or install the \
@@ -103,8 +101,7 @@ struct Connections {
 
 impl Post {
     /// Opens no connection yet.
-    #[must_use]
-    pub fn new(authorities: &Authorities, gate: Gate) -> Self {
+    pub(crate) fn new(authorities: &Authorities, gate: Gate) -> Self {
         Self { authorities: authorities.clone(), gate, connections: Arc::default() }
     }
 
@@ -112,14 +109,14 @@ impl Post {
     ///
     /// # Errors
     /// What failed, without the path of the URL.
-    pub async fn json(
+    pub(crate) async fn json(
         &self,
         url: &str,
         headers: &[(String, String)],
         body: Bytes,
     ) -> Result<(), NotTaken> {
         let Answer { status, pause, .. } = self
-            .exchange_within(WEBHOOK_ANSWER, url, headers, body)
+            .exchange(WEBHOOK_ANSWER, url, headers, body)
             .await
             .map_err(|error| NotTaken { why: error.to_string(), ..NotTaken::default() })?;
         if status.is_success() {
@@ -132,17 +129,8 @@ impl Post {
     /// Sends a body, and returns the answer whatever its status.
     ///
     /// # Errors
-    /// If there is no answer.
-    pub async fn exchange(
-        &self,
-        url: &str,
-        headers: &[(String, String)],
-        body: Bytes,
-    ) -> Result<Answer, PostError> {
-        self.exchange_within(ANSWER, url, headers, body).await
-    }
-
-    async fn exchange_within(
+    /// If there is no answer within the `limit`.
+    pub(crate) async fn exchange(
         &self,
         limit: Duration,
         url: &str,

@@ -27,17 +27,13 @@ impl Refused {
         Self { told: Totals::new(), next: now + EVERY }
     }
 
-    /// Whether the pause is over.
-    pub(crate) fn is_due(&self, now: Instant) -> bool {
-        now >= self.next
-    }
-
-    /// Logs the totals if they have changed.
-    pub(crate) fn tell(&mut self, now: Instant, totals: Totals) {
-        self.next = now + EVERY;
-        if totals != self.told {
-            log(&totals);
-            self.told = totals;
+    /// Logs the totals if the pause is over and they have changed.
+    pub(crate) fn tell_if_due(&mut self, now: Instant, totals: impl FnOnce() -> Totals) {
+        if now >= self.next {
+            self.next = now + EVERY;
+            if std::mem::replace(&mut self.told, totals()) != self.told {
+                log(&self.told);
+            }
         }
     }
 }

@@ -28,17 +28,17 @@ const TELL_EVERY: Duration = Duration::from_secs(30);
 const LINGER: Duration = Duration::from_millis(100);
 
 /// Who is called, and how.
-pub struct RollCall {
+pub(crate) struct RollCall {
     /// The address of the gossip port.
-    pub bind: SocketAddr,
+    pub(crate) bind: SocketAddr,
     /// The port at which clients are told why the node waits.
-    pub client_port: u16,
+    pub(crate) client_port: u16,
     /// Certificates; they name this node.
-    pub tls: NodeTls,
+    pub(crate) tls: NodeTls,
     /// The members that count.
-    pub members: BTreeSet<NodeId>,
+    pub(crate) members: BTreeSet<NodeId>,
     /// The addresses at which they may be, `host:port`.
-    pub addresses: BTreeSet<String>,
+    pub(crate) addresses: BTreeSet<String>,
 }
 
 impl RollCall {
@@ -47,7 +47,7 @@ impl RollCall {
     ///
     /// # Errors
     /// If the port or the certificates can't be used.
-    pub async fn await_majority<S: Send + Sync + 'static>(
+    pub(crate) async fn await_majority<S: Send + Sync + 'static>(
         self,
         mut stop: watch::Receiver<S>,
         tell: impl Fn(String) + Send + 'static,

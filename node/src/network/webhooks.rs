@@ -1,46 +1,34 @@
 //! Webhooks: sends rows of streams with POST, in the format of Standard Webhooks.
 
-use cortado_core::{NotTaken, Target};
+use cortado_core::{Input, Target};
 use cortado_protocol::JobId;
 use cortado_stream::Destinations;
 use data_encoding::{BASE64, HEXLOWER};
 use ring::{digest, hmac};
-use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use tokio::sync::mpsc::UnboundedSender;
 
 use crate::network::post::{Authorities, Gate, Post};
 
-/// The outcome of an attempt.
-pub struct Delivered {
-    /// The number of the attempt.
-    pub ticket: u64,
-    /// The stream.
-    pub job: JobId,
-    /// The error, if the row was not accepted.
-    pub result: Result<(), NotTaken>,
-}
-
 /// Sends rows, and keeps connections for later ones.
-pub struct Webhooks {
+pub(crate) struct Webhooks {
     of_admins: Post,
     of_clients: Post,
-    done: UnboundedSender<Delivered>,
+    done: UnboundedSender<Input>,
 }
 
 impl Webhooks {
-    /// The sender, and the receiver of outcomes. The core limits the number of attempts at the same
-    /// time.
-    #[must_use]
-    pub fn new(
+    /// The outcome of each attempt goes to `done`. The core limits the number of attempts at the same time.
+    pub(crate) fn new(
         authorities: &Authorities,
         allowed: &Destinations,
-    ) -> (Self, UnboundedReceiver<Delivered>) {
-        let (done, delivered) = mpsc::unbounded_channel();
+        done: UnboundedSender<Input>,
+    ) -> Self {
         let post = |is_admins| Post::new(authorities, Gate::new(allowed, is_admins));
-        (Self { of_admins: post(true), of_clients: post(false), done }, delivered)
+        Self { of_admins: post(true), of_clients: post(false), done }
     }
 
     /// Sends a row, which has a key and a body, and is signed for this time.
-    pub fn deliver(
+    pub(crate) fn deliver(
         &self,
         (ticket, job): (u64, JobId),
         target: Target,
@@ -53,7 +41,7 @@ impl Webhooks {
             let headers = headers(&target, key, unix_ms / 1000, &body);
             let result = post.json(&target.webhook.url, &headers, body.into()).await;
             // The node may be stopping.
-            let _ = done.send(Delivered { ticket, job, result });
+            let _ = done.send(Input::Delivered { ticket, job, result });
         });
     }
 }

@@ -99,11 +99,11 @@ struct Shared {
 
 /// Workers report their tasks here. Clones share it.
 #[derive(Clone, Debug)]
-pub struct AtWork(Arc<Shared>);
+pub(crate) struct AtWork(Arc<Shared>);
 
 /// A task under way. Dropping it reports the end of the task.
 #[derive(Debug)]
-pub struct Task<'a> {
+pub(crate) struct Task<'a> {
     at_work: &'a AtWork,
     number: u64,
     /// The task within which this one runs.
@@ -112,8 +112,7 @@ pub struct Task<'a> {
 
 impl AtWork {
     /// This thread begins a task of a job.
-    #[must_use]
-    pub fn begin(&self, job: JobId, task: &'static str) -> Task<'_> {
+    pub(crate) fn begin(&self, job: JobId, task: &'static str) -> Task<'_> {
         let at = At { job, task, taken: 0 };
         let mut tasks = lock(&self.0.tasks);
         tasks.next += 1;
@@ -127,7 +126,7 @@ impl AtWork {
     }
 
     /// The task of this thread has counted this many bytes of memory.
-    pub fn takes(&self, bytes: usize) {
+    pub(crate) fn takes(&self, bytes: usize) {
         let Some((_, number, _)) = HERE.get() else { return };
         // The next note contains it.
         if let Some(at) = lock(&self.0.tasks).all.get_mut(&number) {
@@ -150,8 +149,8 @@ impl Drop for Task<'_> {
 /// The thread that writes the notes. Dropping it ends the thread and removes the note about the jobs
 /// at work, because this process ends in order.
 #[derive(Debug)]
-pub struct Notes {
-    at_work: AtWork,
+pub(crate) struct Notes {
+    pub(crate) at_work: AtWork,
     file: PathBuf,
     thread: Option<JoinHandle<()>>,
 }
@@ -161,7 +160,7 @@ impl Notes {
     ///
     /// # Errors
     /// If the folder can't be written, or the system refuses a thread.
-    pub fn start(data: &Path, generation: u64) -> io::Result<Self> {
+    pub(crate) fn start(data: &Path, generation: u64) -> io::Result<Self> {
         Self::within(machine::memory(), data, generation)
     }
 
@@ -175,12 +174,6 @@ impl Notes {
         let run = move || write_down(&shared, &file, most);
         let thread = std::thread::Builder::new().name("at-work".to_owned()).spawn(run)?;
         Ok(Self { at_work, file: path, thread: Some(thread) })
-    }
-
-    /// The handle with which workers report their tasks.
-    #[must_use]
-    pub fn at_work(&self) -> AtWork {
-        self.at_work.clone()
     }
 }
 
@@ -275,8 +268,7 @@ fn note_panics(file: PathBuf, generation: u64) {
 
 /// The jobs that are likely to have ended the last process of this node. Call it before
 /// [`Notes::start`]; [`forget`] removes the notes.
-#[must_use]
-pub fn crashes_of_last_run(data: &Path, node: NodeId) -> Vec<(JobId, Crash)> {
+pub(crate) fn crashes_of_last_run(data: &Path, node: NodeId) -> Vec<(JobId, Crash)> {
     if let Some(PanicNote { generation, job, task, message }) = read(&data.join(PANIC)) {
         let cause = Cause::Panic(message);
         return vec![(job, Crash { node, generation, task, suspects: 1, cause })];
@@ -306,7 +298,7 @@ fn suspects(note: WorkNote, node: NodeId, now: &MemoryKills) -> Vec<(JobId, Cras
 ///
 /// # Errors
 /// If they can't be removed.
-pub fn forget(data: &Path) -> io::Result<()> {
+pub(crate) fn forget(data: &Path) -> io::Result<()> {
     for file in [PANIC, WORK] {
         match std::fs::remove_file(data.join(file)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -28,21 +28,12 @@ const OWNER: &str = "owner";
 
 /// State files of a node.
 #[derive(Clone)]
-pub struct NodeState(StateFiles);
+pub(crate) struct NodeState(pub(crate) StateFiles);
 
 impl NodeState {
-    /// The state files of a node.
-    #[must_use]
-    pub fn new(files: StateFiles) -> Self {
-        Self(files)
-    }
-
     /// Writes a little and syncs it, to check the disk. A full disk passes: the log keeps a reserve,
     /// and a restart would free no space.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn probe(&self) -> Result<(), StateError> {
+    pub(crate) fn probe(&self) -> Result<(), StateError> {
         match self.0.write(PROBE, b"probe") {
             Err(StateError::Io(error)) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
             probed => probed,
@@ -96,28 +87,19 @@ impl NodeState {
     }
 
     /// The next generation, made durable before it is returned.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn next_generation(&self, unix_ms: u64) -> anyhow::Result<u64> {
+    pub(crate) fn next_generation(&self, unix_ms: u64) -> anyhow::Result<u64> {
         let next = next_generation(self.read_dispensable(GENERATION)?, unix_ms);
         self.save_generation(next)?;
         Ok(next)
     }
 
     /// Makes a generation durable.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn save_generation(&self, generation: u64) -> anyhow::Result<()> {
+    pub(crate) fn save_generation(&self, generation: u64) -> anyhow::Result<()> {
         self.write(GENERATION, &generation)
     }
 
     /// Adds the crashes of this node's last process to the file from which the core reads them.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn add_crashes(&self, crashes: Vec<(JobId, Crash)>) -> anyhow::Result<()> {
+    pub(crate) fn add_crashes(&self, crashes: Vec<(JobId, Crash)>) -> anyhow::Result<()> {
         if crashes.is_empty() {
             return Ok(());
         }
@@ -128,10 +110,7 @@ impl NodeState {
     }
 
     /// All peers that this node has ever seen.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn peers(&self) -> anyhow::Result<Vec<KnownPeer>> {
+    pub(crate) fn peers(&self) -> anyhow::Result<Vec<KnownPeer>> {
         Ok(self.read_dispensable(PEERS)?.unwrap_or_default())
     }
 }
@@ -163,14 +142,14 @@ fn path_of(folder: &Path, name: &str) -> String {
 
 /// A node's disk, opened and locked.
 #[derive(Clone)]
-pub struct Disk {
+pub(crate) struct Disk {
     folder: PathBuf,
     storage: Arc<dyn Storage>,
     original: Original,
     /// The files that each commit changes, by name.
     catalogs: Arc<BTreeMap<String, Mutex<AlternatingFile>>>,
     /// The state files.
-    pub state: NodeState,
+    pub(crate) state: NodeState,
 }
 
 impl Files for Disk {
@@ -192,7 +171,7 @@ impl Disk {
     /// # Errors
     /// If another process uses it, if it belongs to another node, if a newer program has written to it, or
     /// the disk fails.
-    pub fn open(
+    pub(crate) fn open(
         folder: &Path,
         (cluster, node): (&str, NodeId),
         chaos: Option<&Chaos>,
@@ -207,15 +186,14 @@ impl Disk {
         if fs::metadata(folder).is_ok_and(|found| found.permissions().mode() & 0o3000 == 0) {
             let _ = fs::set_permissions(folder, Permissions::from_mode(0o700));
         }
-        let storage = FileStorage::open(folder)
-            .with_context(|| format!("can't use the data folder {}", folder.display()))?;
-        let mut storage: Arc<dyn Storage> = Arc::new(storage);
+        let unusable = || format!("can't use the data folder {}", folder.display());
+        let mut storage: Arc<dyn Storage> =
+            Arc::new(FileStorage::open(folder).with_context(unusable)?);
         if let Some(chaos) = chaos {
             storage = chaos.disk(storage);
         }
-        cortado_upgrade::check(&storage)
-            .with_context(|| format!("can't use the data folder {}", folder.display()))?;
-        let state = NodeState::new(StateFiles::new(Arc::clone(&storage)));
+        cortado_upgrade::check(&storage).with_context(unusable)?;
+        let state = NodeState(StateFiles::new(Arc::clone(&storage)));
         let owner = state.read(OWNER).map_err(|error| match is_damage(&error) {
             true => anyhow!(
                 "{} is damaged, and names the node that owns the folder: if that is {node} of '{cluster}', \
@@ -250,19 +228,13 @@ impl Disk {
     }
 
     /// See [`cortado_upgrade::earlier_members`].
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn earlier_members(&self, blank: Core) -> anyhow::Result<Option<BTreeSet<NodeId>>> {
+    pub(crate) fn earlier_members(&self, blank: Core) -> anyhow::Result<Option<BTreeSet<NodeId>>> {
         Ok(cortado_upgrade::earlier_members(&self.storage, blank)?)
     }
 
     /// Migrates what an earlier release wrote. Call it before
     /// [`Self::restore_state`].
-    ///
-    /// # Errors
-    /// If the disk fails or is full.
-    pub fn upgrade(&self, node: NodeId) -> anyhow::Result<()> {
+    pub(crate) fn upgrade(&self, node: NodeId) -> anyhow::Result<()> {
         cortado_upgrade::upgrade(&self.storage, node).context("can't upgrade the data folder")
     }
 
@@ -270,7 +242,7 @@ impl Disk {
     ///
     /// # Errors
     /// If the disk fails, or a file is damaged or of another version.
-    pub fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
+    pub(crate) fn restore_state(&self, core: &mut Core) -> anyhow::Result<()> {
         let (mut salvaged, mut lost) = (None, Vec::new());
         for file in StateFile::all() {
             let name = &file.name();
@@ -333,10 +305,7 @@ impl Disk {
 
     /// Puts the node in doubt if its folder is a copy, or if the operator says that it `is_restored`. Call it after
     /// [`Self::restore_state`].
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
+    pub(crate) fn notice_copy(&self, is_restored: bool, core: &mut Core) -> anyhow::Result<()> {
         if is_restored || self.original.is_copy().context("can't read the file 'original'")? {
             let (file, bytes) = core.went_backwards();
             self.write(&file.name(), 0, &bytes)?;
@@ -358,7 +327,7 @@ impl Disk {
     ///
     /// # Errors
     /// If the disk fails, the log is of another version, or it `needs_all` its files and some are gone.
-    pub fn open_log(
+    pub(crate) fn open_log(
         &self,
         config: LogConfig,
         new_id: u128,

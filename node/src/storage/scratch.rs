@@ -16,7 +16,7 @@ use cortado_session::shares::{Share, Shares};
 const CLOSE_ASIDE_BYTES: u64 = 16 << 20;
 
 /// The scratch files of a node.
-pub struct ScratchSpace {
+pub(crate) struct ScratchSpace {
     node: NodeId,
     folder: PathBuf,
     /// Bytes that stay free: the log's reserve, and as much again for the batches of other jobs.
@@ -35,16 +35,15 @@ struct Unnamed {
 
 impl ScratchSpace {
     /// Scratch files in this folder, on a disk whose log keeps a reserve of so many bytes.
-    #[must_use]
-    pub fn new(node: NodeId, folder: PathBuf, reserve: u64) -> Arc<Self> {
+    pub(crate) fn new(node: NodeId, folder: PathBuf, reserve: u64) -> Arc<Self> {
         Arc::new(Self { node, folder, kept: reserve.saturating_mul(2), used: Arc::default() })
     }
 
     /// Makes an empty file, whose bytes count against the share of an account.
-    ///
-    /// # Errors
-    /// If the system refuses it.
-    pub fn create(self: &Arc<Self>, account: u64) -> Result<Arc<dyn ScratchFile>, ScratchError> {
+    pub(crate) fn create(
+        self: &Arc<Self>,
+        account: u64,
+    ) -> Result<Arc<dyn ScratchFile>, ScratchError> {
         let file =
             tempfile::tempfile_in(&self.folder).map_err(|error| self.failed("make", &error))?;
         Ok(Arc::new(Unnamed {

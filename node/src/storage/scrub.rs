@@ -6,22 +6,23 @@
 
 use std::cell::LazyCell;
 use std::io;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::thread::JoinHandle;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_log::{LogReader, ReadError, RecordRef};
 
+use crate::system::background::{Background, sleep};
+
 /// The speed of the search.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub(crate) struct Pace {
     /// Pause before the first pass.
-    pub first: Duration,
+    pub(crate) first: Duration,
     /// Pause between two passes.
-    pub between: Duration,
+    pub(crate) between: Duration,
     /// Bytes per second.
-    pub bytes: u32,
+    pub(crate) bytes: u32,
 }
 
 impl Default for Pace {
@@ -32,46 +33,18 @@ impl Default for Pace {
     }
 }
 
-/// Ends the thread when it is dropped.
-pub struct Scrub {
-    stop: Option<SyncSender<()>>,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl Scrub {
-    /// Starts the thread. `found` is called on it with each damaged record and its head.
-    ///
-    /// # Errors
-    /// If the system refuses a thread.
-    pub fn start(
-        reader: LogReader,
-        pace: Pace,
-        found: impl Fn(RecordRef, Bytes) + Send + 'static,
-    ) -> io::Result<Self> {
-        let (stop, stopped) = sync_channel(0);
-        let thread = std::thread::Builder::new().name("log-scrub".to_owned()).spawn(move || {
-            let mut pause = pace.first;
-            while sleep(&stopped, pause) && pass(&reader, pace, &stopped, &found) {
-                pause = pace.between;
-            }
-        })?;
-        Ok(Self { stop: Some(stop), thread: Some(thread) })
-    }
-}
-
-impl Drop for Scrub {
-    fn drop(&mut self) {
-        drop(self.stop.take());
-        if let Some(thread) = self.thread.take() {
-            // The thread has nothing to clean up, and has reported what it found.
-            let _ = thread.join();
+/// Starts the thread. `found` is called on it with each damaged record and its head.
+pub(crate) fn start(
+    reader: LogReader,
+    pace: Pace,
+    found: impl Fn(RecordRef, Bytes) + Send + 'static,
+) -> io::Result<Background> {
+    Background::start("log-scrub", move |stopped| {
+        let mut pause = pace.first;
+        while sleep(stopped, pause) && pass(&reader, pace, stopped, &found) {
+            pause = pace.between;
         }
-    }
-}
-
-/// Waits; returns whether to continue.
-fn sleep(stopped: &Receiver<()>, pause: Duration) -> bool {
-    matches!(stopped.recv_timeout(pause), Err(RecvTimeoutError::Timeout))
+    })
 }
 
 /// The records of a segment; none, and a line in the log, if the disk fails.
@@ -141,7 +114,7 @@ mod tests {
         let last = records.iter().rfind(|record| record.segment == records[0].segment).unwrap();
         let (name, range) = cortado_log::file_range(*last);
         let (_, len) = storage.list().unwrap().into_iter().find(|file| file.0 == name).unwrap();
-        let ((_stop, stopped), found) = (sync_channel(0), Cell::new(0));
+        let ((_stop, stopped), found) = (channel(), Cell::new(0));
         for at in range.end as usize..len as usize {
             assert!(storage.flip_bit(&name, at, 2));
             assert!(pass(&log.reader(), AT_ONCE, &stopped, &|_, _| found.set(found.get() + 1)));
@@ -156,7 +129,7 @@ mod tests {
         let (name, range) = cortado_log::file_range(records[3]);
         assert!(storage.flip_bit(&name, range.end as usize - 1, 3));
         let (told, heard) = channel();
-        let scrub = Scrub::start(log.reader(), AT_ONCE, move |record, head| {
+        let scrub = start(log.reader(), AT_ONCE, move |record, head| {
             drop(told.send((record, head)));
         });
         // It is found in every pass until its segment is deleted.

@@ -8,6 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_core::Input;
 use cortado_log::StateError;
 use cortado_session::lock;
 use tokio::sync::mpsc::UnboundedSender;
@@ -17,11 +18,8 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 /// Storage for the files.
-pub trait Files: Send + 'static {
+pub(crate) trait Files: Send + 'static {
     /// Replaces the content of a file from an offset on, and syncs it.
-    ///
-    /// # Errors
-    /// If the disk fails or is full.
     fn write(&self, name: &str, offset: usize, bytes: &[u8]) -> Result<(), StateError>;
 }
 
@@ -41,20 +39,20 @@ struct Shared {
 
 /// A handle to the thread. Clones use the same thread.
 #[derive(Clone)]
-pub struct Keeper(Arc<Shared>);
+pub(crate) struct Keeper(Arc<Shared>);
 
 /// The thread. Dropping it writes all waiting files and ends the thread.
-pub struct KeeperThread {
-    keeper: Keeper,
+pub(crate) struct KeeperThread {
+    pub(crate) keeper: Keeper,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Keeper {
     /// Starts the thread. It sends the ticket of each file that is on disk to `saved`.
-    ///
-    /// # Errors
-    /// If the system refuses a thread.
-    pub fn start(files: impl Files, saved: UnboundedSender<u64>) -> io::Result<KeeperThread> {
+    pub(crate) fn start(
+        files: impl Files,
+        saved: UnboundedSender<Input>,
+    ) -> io::Result<KeeperThread> {
         let keeper = Self(Arc::default());
         let shared = Arc::clone(&keeper.0);
         let run = move || run(&shared, &files, &saved);
@@ -62,24 +60,11 @@ impl Keeper {
         Ok(KeeperThread { keeper, thread: Some(thread) })
     }
 
-    /// Queues a file. It replaces a waiting file of the same name; then the newer ticket stands for
-    /// both.
-    pub fn write(&self, name: &str, ticket: Option<u64>, bytes: Bytes) {
-        self.write_from(name, ticket, 0, bytes);
-    }
-
-    /// Queues the content of a file from an offset on. The bytes before it must be on disk.
-    pub fn write_from(&self, name: &str, ticket: Option<u64>, offset: usize, bytes: Bytes) {
+    /// Queues the content of a file from an offset on. The bytes before it must be on disk. It replaces a waiting
+    /// file of the same name; then the newer ticket stands for both.
+    pub(crate) fn write(&self, name: &str, ticket: Option<u64>, offset: usize, bytes: Bytes) {
         lock(&self.0.slots).files.insert(name.to_owned(), (ticket, offset, bytes));
         self.0.news.notify_one();
-    }
-}
-
-impl KeeperThread {
-    /// A handle to the thread.
-    #[must_use]
-    pub fn keeper(&self) -> Keeper {
-        self.keeper.clone()
     }
 }
 
@@ -93,26 +78,20 @@ impl Drop for KeeperThread {
     }
 }
 
-fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<u64>) {
+fn run(shared: &Shared, files: &impl Files, saved: &UnboundedSender<Input>) {
     let mut pause = FIRST_PAUSE;
     loop {
-        let mut slots = lock(&shared.slots);
-        let (name, (ticket, offset, bytes)) = loop {
-            if let Some(next) = slots.files.pop_first() {
-                break next;
-            }
-            if slots.closed {
-                return;
-            }
-            slots = shared.news.wait(slots).unwrap_or_else(PoisonError::into_inner);
-        };
+        let is_idle = |slots: &mut Slots| slots.files.is_empty() && !slots.closed;
+        let slots = shared.news.wait_while(lock(&shared.slots), is_idle);
+        let mut slots = slots.unwrap_or_else(PoisonError::into_inner);
+        let Some((name, (ticket, offset, bytes))) = slots.files.pop_first() else { return };
         drop(slots);
         match files.write(&name, offset, &bytes) {
             Ok(()) => {
                 pause = FIRST_PAUSE;
                 if let Some(ticket) = ticket {
                     // Fails only while the process ends.
-                    let _ = saved.send(ticket);
+                    let _ = saved.send(Input::Saved(ticket));
                 }
             }
             Err(error) => {
@@ -162,18 +141,15 @@ mod tests {
         let (saved, mut tickets) = unbounded_channel();
         let files = Stubborn { words: Mutex::new(words), written };
         let thread = Keeper::start(files, saved).unwrap();
-        let keeper = thread.keeper();
-        keeper.write("a", Some(1), Bytes::from_static(b"one"));
+        let keeper = thread.keeper.clone();
+        keeper.write("a", Some(1), 0, Bytes::from_static(b"one"));
         word.send(false).unwrap();
         // The first write has failed or not begun. In both cases the newer content replaces it.
-        keeper.write("a", Some(2), Bytes::from_static(b"two"));
+        keeper.write("a", Some(2), 0, Bytes::from_static(b"two"));
         for _ in 0..3 {
             word.send(true).unwrap();
         }
-        let mut seen = Vec::new();
-        while seen.last() != Some(&2) {
-            seen.extend(tickets.blocking_recv());
-        }
+        while !matches!(tickets.blocking_recv().unwrap(), Input::Saved(2)) {}
         drop(thread);
         let last = writes.try_iter().last();
         assert_eq!(last, Some(("a".to_owned(), b"two".to_vec())));
@@ -185,9 +161,9 @@ mod tests {
         let (written, writes) = mpsc::channel();
         let (saved, _tickets) = unbounded_channel();
         let thread = Keeper::start(Stubborn { words: Mutex::new(words), written }, saved).unwrap();
-        let keeper = thread.keeper();
+        let keeper = thread.keeper.clone();
         for name in ["a", "b"] {
-            keeper.write(name, None, Bytes::from_static(b"x"));
+            keeper.write(name, None, 0, Bytes::from_static(b"x"));
             word.send(true).unwrap();
         }
         drop(thread);

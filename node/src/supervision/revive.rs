@@ -2,7 +2,6 @@
 //! reviver inspects and starts nodes.
 
 mod docker;
-mod none;
 mod process;
 mod reviver;
 #[cfg(test)]
@@ -13,23 +12,25 @@ use std::sync::Arc;
 
 use anyhow::bail;
 
-pub use docker::{DockerReviver, service};
-pub use none::NoReviver;
-pub use process::ProcessReviver;
-pub use reviver::{Action, ReviveError, Reviver};
+pub(crate) use docker::{DockerReviver, service};
+pub(crate) use process::ProcessReviver;
+pub(crate) use reviver::{ReviveError, Reviver};
 
 /// Makes the reviver that a node's settings name: `process` for nodes with folders beside `folder`,
-/// `docker` for the containers of the [`service`] at `socket`.
+/// `docker` for the containers of the [`service`] at `socket`. With `none`, systemd, Kubernetes or a person
+/// brings nodes back.
 ///
 /// # Errors
 /// If the name is unknown, or the settings of its reviver are wrong.
-pub fn named(name: &str, folder: &Path, socket: &Path) -> anyhow::Result<Arc<dyn Reviver>> {
+pub(crate) fn named(
+    name: &str,
+    folder: &Path,
+    socket: &Path,
+) -> anyhow::Result<Option<Arc<dyn Reviver>>> {
     match name {
-        "none" => Ok(Arc::new(NoReviver)),
-        "process" => Ok(Arc::new(ProcessReviver::beside(folder)?)),
-        "docker" => Ok(Arc::new(DockerReviver::new(&folder.join(socket)))),
-        other => {
-            bail!("reviver = \"{other}\": expected \"none\", \"process\" or \"docker\"")
-        }
+        "none" => Ok(None),
+        "process" => Ok(Some(Arc::new(ProcessReviver::beside(folder)?))),
+        "docker" => Ok(Some(Arc::new(DockerReviver::new(&folder.join(socket))))),
+        other => bail!("reviver = \"{other}\": expected \"none\", \"process\" or \"docker\""),
     }
 }

@@ -4,15 +4,13 @@ use std::sync::LazyLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 /// Milliseconds since the Unix epoch; 0 if the clock is before it.
-#[must_use]
-pub fn unix_ms() -> u64 {
+pub(crate) fn unix_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 
 /// The moment from which membership and core count their time. They share it, because the core reads the clocks of other
 /// members, which the membership has measured by that time.
-#[must_use]
-pub fn origin() -> Instant {
+pub(crate) fn origin() -> Instant {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     *ORIGIN
 }

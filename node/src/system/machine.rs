@@ -9,7 +9,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 mod group;
 
-pub use group::MemoryKills;
+pub(crate) use group::MemoryKills;
 pub(crate) use group::ends_as_a_group;
 
 /// Enough for the segments that the log keeps open, and for all sockets but HTTP connections.
@@ -17,22 +17,19 @@ pub(crate) const RESERVED_FILES: u16 = 512;
 
 /// Memory that this process may use, in bytes: the machine's, or its control group's if that is
 /// less. `None` if neither can be read.
-#[must_use]
-pub fn memory() -> Option<u64> {
+pub(crate) fn memory() -> Option<u64> {
     memory_below(Path::new("/"))
 }
 
 /// Resident memory of this process, in bytes; `None` if the system does not say (proc(5)).
-#[must_use]
-pub fn resident() -> Option<u64> {
+pub(crate) fn resident() -> Option<u64> {
     let pages = std::fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = pages.split_whitespace().nth(1)?.parse().ok()?;
     Some(pages.saturating_mul(rustix::param::page_size() as u64))
 }
 
 /// Processors that this process may use.
-#[must_use]
-pub fn cores() -> usize {
+pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
@@ -47,7 +44,7 @@ pub(crate) fn most_files() -> u64 {
 ///
 /// Linux doubles a process's table of files when it is full. With several threads, each doubling waits for an RCU
 /// grace period (`expand_fdtable` in fs/file.c): about 7 ms in which no file or socket can be opened.
-pub fn reserve_files() {
+pub(crate) fn reserve_files() {
     let maximum = getrlimit(Resource::Nofile).maximum;
     // If this fails, HTTP takes fewer connections.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
@@ -57,25 +54,24 @@ pub fn reserve_files() {
 
 /// The system's metrics of this process.
 #[derive(Clone, Copy, Debug)]
-pub struct Process {
+pub(crate) struct Process {
     /// Its processor time.
-    pub cpu: Duration,
+    pub(crate) cpu: Duration,
     /// Its resident memory, in bytes.
-    pub resident: u64,
+    pub(crate) resident: u64,
     /// Its open files.
-    pub files: u64,
+    pub(crate) files: u64,
     /// How many it may open.
-    pub most_files: u64,
+    pub(crate) most_files: u64,
     /// Its threads.
-    pub threads: u64,
+    pub(crate) threads: u64,
     /// When it was started, since the Unix epoch; to a hundredth of a second.
-    pub started: Duration,
+    pub(crate) started: Duration,
 }
 
 impl Process {
     /// As of now; `None` if the system does not say (proc(5)).
-    #[must_use]
-    pub fn now() -> Option<Self> {
+    pub(crate) fn now() -> Option<Self> {
         let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
         // The name, in parentheses, may have spaces.
         let fields: Vec<u64> = stat

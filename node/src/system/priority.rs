@@ -18,7 +18,7 @@ const STEP_BACK: i32 = 5;
 static USUAL: OnceLock<i32> = OnceLock::new();
 
 /// Lowers the priority of the calling thread and of the threads that it starts from now on.
-pub fn step_back() {
+pub(crate) fn step_back() {
     // On Linux both calls concern only the calling thread. They fail only where the system forbids
     // them.
     let usual = USUAL.get_or_init(|| getpriority_process(None).unwrap_or_default());
@@ -26,10 +26,7 @@ pub fn step_back() {
 }
 
 /// Calls `start` so that the threads that it starts have the lower priority.
-///
-/// # Errors
-/// If the system refuses a thread.
-pub fn behind<T: Send>(start: impl FnOnce() -> T + Send) -> io::Result<T> {
+pub(crate) fn behind<T: Send>(start: impl FnOnce() -> T + Send) -> io::Result<T> {
     let run = || {
         step_back();
         start()

@@ -2,8 +2,7 @@
 
 /// An error with its causes in one sentence. A cause that the text above it already contains is
 /// left out.
-#[must_use]
-pub fn sentence(error: &anyhow::Error) -> String {
+pub(crate) fn sentence(error: &anyhow::Error) -> String {
     let mut said = String::new();
     for cause in error.chain() {
         let text = cause.to_string();

@@ -28,7 +28,7 @@ const SOCKET: &str = "health.sock";
 /// Time limit for an answer of the loop, and for a write to the disk.
 const LIMIT: Duration = Duration::from_secs(1);
 /// Time limit for the whole answer. No answer within it counts as ill.
-pub const PATIENCE: Duration = Duration::from_millis(2500);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(2500);
 /// How the answer of [`Health::NotReady`] begins.
 const NOT_READY: &str = "not ready: ";
 /// Longest answer.
@@ -37,11 +37,11 @@ const ANSWER_BYTES: u64 = 4096;
 const ASKERS: usize = 8;
 
 /// The node's loop answers it, which shows that the loop runs. The answer says why the node is not ready.
-pub type Ping = oneshot::Sender<Option<String>>;
+pub(crate) type Ping = oneshot::Sender<Option<String>>;
 
 /// A node's health.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Health {
+pub(crate) enum Health {
     /// It works.
     Ok,
     /// It reads its log.
@@ -64,15 +64,15 @@ impl fmt::Display for Health {
 }
 
 /// Answers on the socket. Dropping it closes the socket.
-pub struct HealthPort {
-    doctor: Doctor,
+pub(crate) struct HealthPort {
+    pub(crate) doctor: Doctor,
     /// The port has its own, because a stalled loop holds up the sockets of the node's runtime.
     _runtime: SideRuntime,
 }
 
 /// Examines this node: its loop and its disk.
 #[derive(Clone)]
-pub struct Doctor {
+pub(crate) struct Doctor {
     pings: Arc<OnceLock<mpsc::Sender<Ping>>>,
     state: Arc<Mutex<NodeState>>,
     /// Why its start can't go on for now.
@@ -81,16 +81,33 @@ pub struct Doctor {
 
 impl Doctor {
     /// Notes why the start can't go on for now, or that it does.
-    pub fn set_held_up(&self, why: Option<String>) {
+    pub(crate) fn set_held_up(&self, why: Option<String>) {
         *lock(&self.held_up) = why;
     }
 
     /// The health of this node.
-    pub async fn examine(&self) -> Health {
+    pub(crate) async fn examine(&self) -> Health {
         let Some(pings) = self.pings.get() else {
             return lock(&self.held_up).clone().map_or(Health::Starting, Health::NotReady);
         };
-        examine(pings, Arc::clone(&self.state)).await
+        let (pong, ponged) = oneshot::channel();
+        let turn = async {
+            pings.send(pong).await.ok()?;
+            ponged.await.ok()
+        };
+        let why_not_ready = match tokio::time::timeout(LIMIT, turn).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => return Health::Ill("the node is stopping".into()),
+            Err(_) => return Health::Ill("the node's loop is stalled".into()),
+        };
+        let state = Arc::clone(&self.state);
+        let written = tokio::task::spawn_blocking(move || lock(&state).probe());
+        match tokio::time::timeout(LIMIT, written).await {
+            Ok(Ok(Ok(()))) => why_not_ready.map_or(Health::Ok, Health::NotReady),
+            Ok(Ok(Err(error))) => Health::Ill(format!("the disk can't be written: {error}")),
+            Ok(Err(_)) => Health::Ill("the disk can't be written".into()),
+            Err(_) => Health::Ill("the disk does not answer".into()),
+        }
     }
 }
 
@@ -100,7 +117,7 @@ impl HealthPort {
     ///
     /// # Errors
     /// If the socket can't be made.
-    pub fn open(data: &Path, state: NodeState) -> io::Result<Self> {
+    pub(crate) fn open(data: &Path, state: NodeState) -> io::Result<Self> {
         let listener = within(data, |socket| {
             match std::fs::remove_file(socket) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -108,10 +125,9 @@ impl HealthPort {
             }
             std::os::unix::net::UnixListener::bind(socket)
         })?;
-        let pings = Arc::new(OnceLock::new());
         // Simultaneous checks write one after the other.
         let state = Arc::new(Mutex::new(state));
-        let doctor = Doctor { pings, state, held_up: Arc::default() };
+        let doctor = Doctor { pings: Arc::default(), state, held_up: Arc::default() };
         let runtime =
             SideRuntime::new(Builder::new_multi_thread().worker_threads(1).thread_name("health"))?;
         listener.set_nonblocking(true)?;
@@ -123,14 +139,8 @@ impl HealthPort {
         Ok(Self { doctor, _runtime: runtime })
     }
 
-    /// Examines this node for other parts of the process, too.
-    #[must_use]
-    pub fn doctor(&self) -> Doctor {
-        self.doctor.clone()
-    }
-
     /// From now on the node's loop has to answer pings.
-    pub fn started(&self) -> mpsc::Receiver<Ping> {
+    pub(crate) fn started(&self) -> mpsc::Receiver<Ping> {
         let (pings, pinged) = mpsc::channel(ASKERS);
         // Only the first call has an effect.
         let _ = self.doctor.pings.set(pings);
@@ -139,8 +149,7 @@ impl HealthPort {
 }
 
 /// Asks the node that uses this data folder. Blocks up to [`PATIENCE`].
-#[must_use]
-pub fn check(data: &Path) -> Health {
+pub(crate) fn check(data: &Path) -> Health {
     let mut answer = String::new();
     let asked = within(data, |socket| StdUnixStream::connect(socket)).and_then(|stream| {
         stream.set_read_timeout(Some(PATIENCE))?;
@@ -199,26 +208,6 @@ async fn answer(mut stream: UnixStream, doctor: Doctor) {
     let _ = stream.write_all(format!("{text}\n").as_bytes()).await;
 }
 
-async fn examine(pings: &mpsc::Sender<Ping>, state: Arc<Mutex<NodeState>>) -> Health {
-    let (pong, ponged) = oneshot::channel();
-    let turn = async {
-        pings.send(pong).await.ok()?;
-        ponged.await.ok()
-    };
-    let why_not_ready = match tokio::time::timeout(LIMIT, turn).await {
-        Ok(Some(answer)) => answer,
-        Ok(None) => return Health::Ill("the node is stopping".into()),
-        Err(_) => return Health::Ill("the node's loop is stalled".into()),
-    };
-    let written = tokio::task::spawn_blocking(move || lock(&state).probe());
-    match tokio::time::timeout(LIMIT, written).await {
-        Ok(Ok(Ok(()))) => why_not_ready.map_or(Health::Ok, Health::NotReady),
-        Ok(Ok(Err(error))) => Health::Ill(format!("the disk can't be written: {error}")),
-        Ok(Err(_)) => Health::Ill("the disk can't be written".into()),
-        Err(_) => Health::Ill("the disk does not answer".into()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use cortado_log::{MemStorage, StateFiles};
@@ -234,7 +223,7 @@ mod tests {
     }
 
     fn open(data: &Path) -> HealthPort {
-        let state = NodeState::new(StateFiles::new(Arc::new(MemStorage::new())));
+        let state = NodeState(StateFiles::new(Arc::new(MemStorage::new())));
         HealthPort::open(data, state).unwrap()
     }
 

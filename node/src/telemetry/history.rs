@@ -1,13 +1,10 @@
 //! The latest events of this node. The request `Log` of clients (`cortado log`) reads them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cortado_protocol::client::ClientResponse;
 use cortado_protocol::event::{Event, Happening};
 use cortado_protocol::limits::{EVENTS_KEPT, EVENTS_PER_ANSWER};
-use cortado_session::lock;
 use tokio::sync::watch;
 
 use crate::system::clock::unix_ms;
@@ -17,59 +14,54 @@ const WAIT_LIMIT: Duration = Duration::from_secs(5);
 
 /// The events of one run of a node, the newest [`EVENTS_KEPT`] of them. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct History {
+pub(crate) struct History {
     boot: u64,
-    kept: Arc<Mutex<VecDeque<Event>>>,
+    kept: watch::Sender<Kept>,
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    events: VecDeque<Event>,
     /// Number of the newest event.
-    newest: Arc<watch::Sender<u64>>,
-    counts: Arc<Mutex<BTreeMap<&'static str, u64>>>,
+    newest: u64,
+    counts: BTreeMap<&'static str, u64>,
 }
 
 impl History {
     /// Starts without events. `boot` (the generation) identifies this run of the node.
-    #[must_use]
-    pub fn new(boot: u64) -> Self {
-        Self {
-            boot,
-            kept: Arc::default(),
-            newest: Arc::new(watch::Sender::new(0)),
-            counts: Arc::default(),
-        }
+    pub(crate) fn new(boot: u64) -> Self {
+        Self { boot, kept: watch::Sender::default() }
     }
 
     /// Keeps an event and logs it.
-    pub fn record(&self, what: Happening) {
+    pub(crate) fn record(&self, what: Happening) {
         tracing::info!(event = what.name(), "{what}");
-        let mut counts = lock(&self.counts);
-        *counts.entry(what.name()).or_default() += 1;
-        drop(counts);
-        let mut kept = lock(&self.kept);
-        let number = kept.back().map_or(1, |event| event.number + 1);
-        if kept.len() == EVENTS_KEPT {
-            kept.pop_front();
-        }
-        kept.push_back(Event { number, unix_ms: unix_ms(), what });
-        self.newest.send_replace(number);
+        self.kept.send_modify(|Kept { events, newest, counts }| {
+            *counts.entry(what.name()).or_default() += 1;
+            *newest += 1;
+            if events.len() == EVENTS_KEPT {
+                events.pop_front();
+            }
+            events.push_back(Event { number: *newest, unix_ms: unix_ms(), what });
+        });
     }
 
     /// How often each kind of event was recorded.
-    #[must_use]
-    pub fn counts(&self) -> BTreeMap<&'static str, u64> {
-        lock(&self.counts).clone()
+    pub(crate) fn counts(&self) -> BTreeMap<&'static str, u64> {
+        self.kept.borrow().counts.clone()
     }
 
-    /// The events after a number, oldest first; all events if the number belongs to another run. If
-    /// there is none, waits for one up to `wait` (5 s at most).
-    pub async fn after(&self, boot: u64, number: u64, wait: Duration) -> ClientResponse {
+    /// This run's boot, and the events after a number, oldest first; all events if the number belongs to another
+    /// run. If there is none, waits for one up to `wait` (5 s at most).
+    pub(crate) async fn after(&self, boot: u64, number: u64, wait: Duration) -> (u64, Vec<Event>) {
         let number = if boot == self.boot { number } else { 0 };
-        let mut newest = self.newest.subscribe();
-        let news = newest.wait_for(|newest| *newest > number);
+        let mut kept = self.kept.subscribe();
+        let news = kept.wait_for(|kept| kept.newest > number);
         // Neither a timeout nor the node's end changes the answer.
         let _ = tokio::time::timeout(wait.min(WAIT_LIMIT), news).await;
-        let kept = lock(&self.kept);
-        let events = kept.iter().filter(|event| event.number > number);
-        let events = events.take(EVENTS_PER_ANSWER).cloned().collect();
-        ClientResponse::Log { boot: self.boot, events }
+        let kept = kept.borrow();
+        let events = kept.events.iter().filter(|event| event.number > number);
+        (self.boot, events.take(EVENTS_PER_ANSWER).cloned().collect())
     }
 }
 
@@ -83,7 +75,7 @@ mod tests {
 
     async fn numbers(history: &History, boot: u64, after: u64, wait: Duration) -> Vec<u64> {
         match history.after(boot, after, wait).await {
-            ClientResponse::Log { boot: 7, events } => events.iter().map(|e| e.number).collect(),
+            (7, events) => events.iter().map(|e| e.number).collect(),
             other => panic!("{other:?}"),
         }
     }

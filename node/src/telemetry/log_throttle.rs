@@ -8,15 +8,14 @@ const EVERY: Duration = Duration::from_secs(10);
 
 /// Counts one kind of event.
 #[derive(Debug, Default)]
-pub struct Seldom {
+pub(crate) struct Seldom {
     silent_until: Option<Instant>,
     untold: u64,
 }
 
 impl Seldom {
     /// Counts one event. Returns the number since the last message if it is time for the next one.
-    #[must_use]
-    pub fn one_more(&mut self, now: Instant) -> Option<u64> {
+    pub(crate) fn one_more(&mut self, now: Instant) -> Option<u64> {
         self.untold += 1;
         if self.silent_until.is_some_and(|until| now < until) {
             return None;

@@ -35,7 +35,7 @@ const LAST_WORDS: Duration = Duration::from_secs(1);
 static JSON: OnceLock<Option<JsonLines>> = OnceLock::new();
 
 /// Decides how lines are written. Only the first call has an effect.
-pub fn decide(format: LogFormat, node: &str) {
+pub(crate) fn decide(format: LogFormat, node: &str) {
     let is_json = match format {
         LogFormat::Auto => !std::io::stderr().is_terminal(),
         LogFormat::Text => false,
@@ -46,7 +46,7 @@ pub fn decide(format: LogFormat, node: &str) {
 
 /// Writes a text to standard error before the process ends. It does not wait for queued lines, nor
 /// for a reader that does not read.
-pub fn last_words(text: String) {
+pub(crate) fn last_words(text: String) {
     decide(LogFormat::Auto, "");
     let line = match JSON.get() {
         Some(Some(json)) => json.last_words(&text),
@@ -89,7 +89,7 @@ fn parse_filter(text: &str) -> Option<EnvFilter> {
 }
 
 /// The log of this process. Dropping it writes the queued lines, if that is possible.
-pub struct Log {
+pub(crate) struct Log {
     filter: reload::Handle<EnvFilter, Registry>,
     dropped: ErrorCounter,
     told: AtomicUsize,
@@ -101,8 +101,7 @@ impl Log {
     ///
     /// # Panics
     /// If the process has a log already.
-    #[must_use]
-    pub fn start(format: LogFormat, node: &str, wanted: &str) -> Self {
+    pub(crate) fn start(format: LogFormat, node: &str, wanted: &str) -> Self {
         decide(format, node);
         // A panic ends the process, so the hook waits for no reader.
         std::panic::set_hook(Box::new(|panic| last_words(explained(panic.to_string()))));
@@ -131,7 +130,7 @@ impl Log {
     }
 
     /// Applies the filter of the configuration, unless the environment sets one.
-    pub fn follow(&self, wanted: &str) {
+    pub(crate) fn follow(&self, wanted: &str) {
         if std::env::var_os(VARIABLE).is_some() {
             return;
         }
@@ -144,7 +143,7 @@ impl Log {
     }
 
     /// Logs the number of dropped lines if it has grown.
-    pub fn tell_dropped(&self) {
+    pub(crate) fn tell_dropped(&self) {
         let dropped = self.dropped.dropped_lines();
         if self.told.swap(dropped, Ordering::Relaxed) != dropped {
             tracing::warn!(

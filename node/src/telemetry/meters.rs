@@ -1,6 +1,5 @@
 //! Counts and times for `/metrics`, and the steps of jobs for traces.
 
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use cortado_protocol::JobId;
@@ -25,20 +24,21 @@ type Times = Family<Label, Histogram, fn() -> Histogram>;
 type Label = [(&'static str, &'static str); 1];
 
 /// Counts of one node.
-pub struct Meters {
-    registry: Registry,
+pub(crate) struct Meters {
+    pub(crate) registry: Registry,
     batches: Counts,
-    batch_bytes: Counter<u64, AtomicU64>,
+    batch_bytes: Counter,
     acknowledge: Histogram,
     tasks: Times,
-    traces: Traces,
+    /// Receives the steps of jobs.
+    pub(crate) traces: Traces,
 }
 
 impl Default for Meters {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("cortado");
         let batches = Counts::default();
-        let batch_bytes = Counter::<u64, AtomicU64>::default();
+        let batch_bytes = <Counter>::default();
         let acknowledge = Histogram::new(ACKNOWLEDGE);
         // Exists from the start, so that the first one appears as an increase.
         for outcome in ["durable", "retry", "refused"] {
@@ -59,14 +59,14 @@ impl Default for Meters {
 }
 
 impl Meters {
-    /// The same, with traces.
-    #[must_use]
-    pub fn traced(self, traces: Traces) -> Self {
-        Self { traces, ..self }
-    }
-
     /// A batch of this size was answered.
-    pub fn batch(&self, trace: (JobId, u64), outcome: &'static str, bytes: usize, took: Duration) {
+    pub(crate) fn batch(
+        &self,
+        trace: (JobId, u64),
+        outcome: &'static str,
+        bytes: usize,
+        took: Duration,
+    ) {
         self.traces.batch(trace, outcome, bytes, took);
         self.batches.get_or_create(&[("outcome", outcome)]).inc();
         if outcome == "durable" {
@@ -75,20 +75,8 @@ impl Meters {
         }
     }
 
-    /// Receives the steps of jobs.
-    #[must_use]
-    pub fn traces(&self) -> &Traces {
-        &self.traces
-    }
-
     /// A worker has done a task of this kind.
-    pub fn task(&self, kind: &'static str, took: Duration) {
+    pub(crate) fn task(&self, kind: &'static str, took: Duration) {
         self.tasks.get_or_create(&[("task", kind)]).observe(took.as_secs_f64());
-    }
-
-    /// All counts.
-    #[must_use]
-    pub fn registry(&self) -> &Registry {
-        &self.registry
     }
 }

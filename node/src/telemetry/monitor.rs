@@ -8,7 +8,8 @@ use std::time::Duration;
 use cortado_http::{Metrics, Monitor, Sheet};
 use cortado_log::{Meter, SYNC_CLASSES};
 use cortado_membership::{Lead, MemberState, View};
-use cortado_protocol::client::{ClientResponse, MemberState as Shown};
+use cortado_protocol::client::MemberState as Shown;
+use cortado_protocol::event::Event;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{NodeId, PROTOCOL_VERSION};
 use cortado_transport::{NodeTls, Party};
@@ -23,19 +24,17 @@ use crate::network::clients::InsideGate;
 use crate::network::refused;
 use crate::system::machine::{self, Process};
 
-const QUEUE_LENGTH: &str = "What waits in a queue";
-const QUEUE_LIMIT: &str = "What may wait in a queue";
 /// Time limit for the metrics of the node's loop; without them, the others are still sent.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Metrics of the node at one moment.
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// Metrics of the core.
-    pub metrics: cortado_core::Metrics,
+    pub(crate) metrics: cortado_core::Metrics,
     /// Refused connections and datagrams, by port and kind.
-    pub refused: refused::Totals,
+    pub(crate) refused: refused::Totals,
     /// Queues: their names, lengths and limits.
-    pub load: Vec<(&'static str, usize, usize)>,
+    pub(crate) load: Vec<(&'static str, usize, usize)>,
 }
 
 /// The parts of the node that it reports on.
@@ -70,7 +69,7 @@ impl Monitor for NodeMonitor {
         })
     }
 
-    fn events(&self, boot: u64, after: u64, wait: Duration) -> BoxFuture<'_, ClientResponse> {
+    fn events(&self, boot: u64, after: u64, wait: Duration) -> BoxFuture<'_, (u64, Vec<Event>)> {
         Box::pin(self.history.after(boot, after, wait))
     }
 
@@ -85,22 +84,16 @@ async fn gather<'a>(monitor: &'a NodeMonitor, caller: &Caller) -> Metrics<'a> {
     certificates(monitor, &mut sheet);
     if let Some(running) = monitor.running.get() {
         let snapshot = snapshot(running).await;
-        members(
-            running,
-            snapshot.as_ref().map_or(&[], |snapshot| &snapshot.metrics.tolerance.away),
-            &mut sheet,
-        );
+        let away = snapshot.as_ref().map_or(&[][..], |snapshot| &snapshot.metrics.tolerance.away);
+        members(running, away, &mut sheet);
         log(running, &mut sheet);
-        let queue = [("queue", "http".to_owned())];
-        let (length, limit) = running.inside.load();
-        sheet.set("queue_length", QUEUE_LENGTH, &queue, length as u64);
-        sheet.set("queue_limit", QUEUE_LIMIT, &queue, limit as u64);
-
-        sheet.one(
-            "loop_answers",
-            "Whether the node's loop gave its metrics in time",
-            snapshot.is_some(),
-        );
+        let load = snapshot.iter().flat_map(|snapshot| snapshot.load.iter().copied());
+        for (queue, length, limit) in [running.inside.load()].into_iter().chain(load) {
+            sheet.set("queue_length", "What waits in a queue", &[("queue", queue)], length);
+            sheet.set("queue_limit", "What may wait in a queue", &[("queue", queue)], limit);
+        }
+        let help = "Whether the node's loop gave its metrics in time";
+        sheet.one("loop_answers", help, snapshot.is_some());
         if let Some(snapshot) = snapshot {
             core_metrics(&snapshot, &mut sheet);
             for metrics in &snapshot.metrics.streams {
@@ -108,21 +101,21 @@ async fn gather<'a>(monitor: &'a NodeMonitor, caller: &Caller) -> Metrics<'a> {
             }
         }
     }
-    Metrics { meters: monitor.meters.registry(), node: sheet, process: process() }
+    Metrics { meters: &monitor.meters.registry, node: sheet, process: process() }
 }
 
 fn node(monitor: &NodeMonitor, sheet: &mut Sheet) {
     let help = "What runs here; always 1";
     let build = [
-        ("version", env!("CARGO_PKG_VERSION").to_owned()),
-        ("revision", env!("CORTADO_REVISION").to_owned()),
-        ("protocol", PROTOCOL_VERSION.to_string()),
-        ("node", monitor.node.to_string()),
+        ("version", env!("CARGO_PKG_VERSION")),
+        ("revision", env!("CORTADO_REVISION")),
+        ("protocol", &PROTOCOL_VERSION.to_string()),
+        ("node", monitor.node.as_str()),
     ];
     sheet.set("build_info", help, &build, 1_u64);
     let help = "What this node saw happen in the cluster";
     for (event, count) in monitor.history.counts() {
-        sheet.count("happenings", help, &[("event", event.to_owned())], count);
+        sheet.count("happenings", help, &[("event", event)], count);
     }
     if let Some(bytes) = machine::memory() {
         let help = "Memory of the machine, or of the control group if that is less";
@@ -141,7 +134,7 @@ fn certificates(monitor: &NodeMonitor, sheet: &mut Sheet) {
     ];
     for (certificate, expiry) in expiries {
         let Some(seconds) = expiry else { continue };
-        let labels = [("certificate", certificate.to_owned())];
+        let labels = [("certificate", certificate)];
         sheet.set("certificate_expiry_timestamp_seconds", help, &labels, seconds);
     }
 }
@@ -151,12 +144,11 @@ fn members(running: &Running, away: &[NodeId], sheet: &mut Sheet) {
     for state in Shown::ALL {
         let members = view.members.iter().filter(|member| Shown::from(member.state) == state);
         let help = "Members by state, as this node sees them";
-        sheet.set("members", help, &[("state", state.name().to_owned())], members.count() as u64);
+        sheet.set("members", help, &[("state", state.name())], members.count());
     }
     for member in &view.members {
         let MemberState::Ill(ill) = &member.state else { continue };
-        let illness = ill.illness.name().to_owned();
-        let labels = [("member", member.identity.id.to_string()), ("illness", illness)];
+        let labels = [("member", member.identity.id.as_str()), ("illness", ill.illness.name())];
         sheet.set("member_ill", "Members that are ill", &labels, 1_u64);
     }
     let lead = running.leaders.borrow();
@@ -165,18 +157,18 @@ fn members(running: &Running, away: &[NodeId], sheet: &mut Sheet) {
     for stopped in
         away.iter().filter(|id| view.members.iter().all(|member| member.identity.id != **id))
     {
-        sheet.set("member_down", help, &[("member", stopped.to_string())], true);
+        sheet.set("member_down", help, &[("member", stopped.as_str())], true);
     }
     for member in &view.members {
         let id = member.identity.id;
-        let labels = [("member", id.to_string())];
+        let labels = [("member", id.as_str())];
 
         sheet.set("member_down", help, &labels, member.state == MemberState::Down);
         let help = "Whether a member was started too often and is left to the operator";
         sheet.set("member_crash_looping", help, &labels, crash_looping.contains(&id));
     }
     if let Some(leader) = lead.leader {
-        let labels = [("supervisor", leader.to_string())];
+        let labels = [("supervisor", leader.as_str())];
         sheet.set("supervisor_term", "The supervisor, and its term", &labels, lead.term);
     }
 }
@@ -205,7 +197,7 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     for state in ["queued", "uploading", "running", "finishing", "done", "failed", "cancelled"] {
         let jobs = metrics.jobs.get(state).copied().unwrap_or_default();
         let help = "Jobs that this node coordinates, by state";
-        sheet.set("jobs", help, &[("state", state.to_owned())], jobs);
+        sheet.set("jobs", help, &[("state", state)], jobs);
     }
     sheet.one("jobs_held", "Jobs whose records are on this node's disk", metrics.held);
     sheet.one("entries_replicating", "Entries on their way to enough disks", metrics.replicating);
@@ -217,45 +209,28 @@ fn core_metrics(snapshot: &Snapshot, sheet: &mut Sheet) {
     let help = "Further members that may fail at once while reads and writes go on";
     sheet.one("losses_tolerated", help, u64::from(metrics.tolerance.losses));
     let help = "1 if three members or more keep so few copies that one lost disk may lose data";
-    sheet.one("copies_too_few", help, u64::from(metrics.tolerance.lacks_copies));
+    sheet.one("copies_too_few", help, metrics.tolerance.lacks_copies);
     let help =
         "1 if lost disks may have had the last copies of events, until an admin accepts that";
-    sheet.one("loss_unaccepted", help, u64::from(metrics.tolerance.may_have_lost));
+    sheet.one("loss_unaccepted", help, metrics.tolerance.may_have_lost);
     if !metrics.tolerance.zones.is_empty() {
         let help = "1 if any whole zone may fail while reads and writes go on";
-        sheet.one("zone_loss_tolerated", help, u64::from(metrics.tolerance.survives_zone));
+        sheet.one("zone_loss_tolerated", help, metrics.tolerance.survives_zone);
     }
     if let Some(catalog) = &metrics.catalog {
-        sheet.one(
-            "catalog_voters",
-            "Members that vote in the catalog",
-            catalog.voters.len() as u64,
-        );
+        sheet.one("catalog_voters", "Members that vote in the catalog", catalog.voters.len());
         let help = "1 if this node can read and change the catalog";
-        sheet.one("catalog_available", help, u64::from(catalog.problem.is_none()));
+        sheet.one("catalog_available", help, catalog.problem.is_none());
         let help = "Entries of the catalog that this node knows of, and has not applied";
         sheet.one("catalog_lag_entries", help, catalog.lag);
     }
     for (part, bytes, limit) in metrics.memory {
-        let labels = [("part", part.to_owned())];
-        let help = "Memory that jobs take";
-        sheet.set("job_memory_bytes", help, &labels, bytes as u64);
-        let help = "Memory that jobs may take";
-        sheet.set("job_memory_limit_bytes", help, &labels, limit as u64);
-    }
-    for (queue, length, limit) in snapshot.load.iter().copied() {
-        let labels = [("queue", queue.to_owned())];
-        sheet.set("queue_length", QUEUE_LENGTH, &labels, length as u64);
-        sheet.set("queue_limit", QUEUE_LIMIT, &labels, limit as u64);
+        sheet.set("job_memory_bytes", "Memory that jobs take", &[("part", part)], bytes);
+        sheet.set("job_memory_limit_bytes", "Memory that jobs may take", &[("part", part)], limit);
     }
     for ((port, kind), count) in &snapshot.refused {
         let help = "What was refused at a port, by kind";
-        sheet.count(
-            "refused",
-            help,
-            &[("port", (*port).to_owned()), ("kind", kind.clone())],
-            *count,
-        );
+        sheet.count("refused", help, &[("port", port), ("kind", kind)], *count);
     }
 }
 

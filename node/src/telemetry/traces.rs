@@ -15,7 +15,7 @@ use cortado_protocol::{JobId, NodeId, content_hash};
 use hyper::StatusCode;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 
 use crate::network::post::{Post, PostError};
 use crate::telemetry::log_throttle::Seldom;
@@ -26,6 +26,8 @@ const WAITING: usize = 8_192;
 const BATCH: usize = 512;
 /// How long spans are collected before they are sent.
 const GATHER: Duration = Duration::from_millis(500);
+/// Time for an answer of the collector.
+const ANSWER: Duration = Duration::from_secs(10);
 /// How often one request is sent at most.
 const TRIES: u32 = 5;
 /// Longest pause before the second try. It doubles with each further one.
@@ -51,7 +53,7 @@ struct Span {
 
 /// Receives spans. Cheap to clone. The default drops them.
 #[derive(Clone, Debug, Default)]
-pub struct Traces(Option<On>);
+pub(crate) struct Traces(Option<On>);
 
 #[derive(Clone, Debug)]
 struct On {
@@ -61,24 +63,27 @@ struct On {
     overflown: Arc<AtomicU64>,
 }
 
-/// Sends the spans that [`Traces`] receives.
-#[derive(Debug)]
-pub struct Exporter(JoinHandle<()>);
+/// Sends the spans that [`Traces`] receives, until it is dropped.
+pub(crate) struct Exporter(JoinSet<()>);
 
 impl Traces {
     /// Sends the spans of a node to a collector. Must be called within a tokio runtime.
-    #[must_use]
-    pub fn start(post: Post, url: String, cluster: &str, node: NodeId) -> (Self, Exporter) {
+    pub(crate) fn start(post: Post, url: String, cluster: &str, node: NodeId) -> (Self, Exporter) {
         let (spans, waiting) = mpsc::channel(WAITING);
         let overflown = Arc::new(AtomicU64::new(0));
-        let lost = Arc::clone(&overflown);
-        let resource = resource(cluster, node);
-        let exporter = Exporter(tokio::spawn(export(post, url, resource, waiting, lost)));
-        (Self(Some(On { node, spans, overflown })), exporter)
+        let mut task = JoinSet::new();
+        task.spawn(export(post, url, resource(cluster, node), waiting, Arc::clone(&overflown)));
+        (Self(Some(On { node, spans, overflown })), Exporter(task))
     }
 
     /// A batch with this trace id was answered.
-    pub fn batch(&self, (job, trace): (JobId, u64), outcome: &str, bytes: usize, took: Duration) {
+    pub(crate) fn batch(
+        &self,
+        (job, trace): (JobId, u64),
+        outcome: &str,
+        bytes: usize,
+        took: Duration,
+    ) {
         let Some(on) = &self.0 else { return };
         let fields = vec![("outcome", outcome.into()), ("bytes", bytes.into())];
         on.note(job, (on.of_batch(trace), None), "batch", took, fields);
@@ -86,7 +91,12 @@ impl Traces {
 
     /// A worker has run a task of a job. If the task was for a batch, `trace` is the batch's trace
     /// id.
-    pub fn task(&self, name: &'static str, (job, trace): (JobId, Option<u64>), took: Duration) {
+    pub(crate) fn task(
+        &self,
+        name: &'static str,
+        (job, trace): (JobId, Option<u64>),
+        took: Duration,
+    ) {
         let Some(on) = &self.0 else { return };
         let parent = trace.map(|trace| on.of_batch(trace));
         on.note(job, (rand::random::<u64>().max(1), parent), name, took, Vec::new());
@@ -118,16 +128,8 @@ impl On {
 
 impl Exporter {
     /// Waits until the last spans are sent, for a second at most.
-    pub async fn end(mut self) {
-        if tokio::time::timeout(END, &mut self.0).await.is_err() {
-            self.0.abort();
-        }
-    }
-}
-
-impl Drop for Exporter {
-    fn drop(&mut self) {
-        self.0.abort();
+    pub(crate) async fn end(mut self) {
+        let _ = tokio::time::timeout(END, self.0.join_next()).await;
     }
 }
 
@@ -181,7 +183,7 @@ enum Lost {
 async fn deliver(post: &Post, url: &str, body: Bytes, first: Duration) -> Result<(), Lost> {
     let mut tries = 0;
     loop {
-        let (why, asked) = match post.exchange(url, &[], body.clone()).await {
+        let (why, asked) = match post.exchange(ANSWER, url, &[], body.clone()).await {
             Ok(answer) if answer.status.is_success() => {
                 return rejection(&answer.body).map_or(Ok(()), Err);
             }

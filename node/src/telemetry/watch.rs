@@ -4,15 +4,15 @@
 //! on one group of requests. Reports a loop or disk that takes 2 s within another second to the
 //! membership, which decides when the node is well again. The node's start creates it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use cortado_log::Busy;
 use cortado_protocol::health::Illness;
 
-use crate::network::gossip::HealthReporter;
+use crate::network::gossip::Reporter;
+use crate::system::background::{Background, sleep};
 
 /// A loop that has not turned, or a disk that has not finished, for this long is ill.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -21,14 +21,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// The time of a loop's last turn. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Beat {
+pub(crate) struct Beat {
     start: Instant,
     turned_ms: Arc<AtomicU64>,
 }
 
 impl Beat {
     /// Call it at each turn of the loop.
-    pub fn turn(&self) {
+    pub(crate) fn turn(&self) {
         self.turned_ms.store(self.start.elapsed().as_millis() as u64, Ordering::Relaxed);
     }
 
@@ -45,48 +45,19 @@ impl Default for Beat {
     }
 }
 
-/// The watching thread. Dropping it ends the thread.
-#[derive(Debug)]
-pub struct Watch {
-    stop: Option<mpsc::Sender<()>>,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl Watch {
-    /// Starts the thread.
-    ///
-    /// # Errors
-    /// If the system refuses a thread.
-    pub fn start(beat: Beat, disk: Busy, reporter: HealthReporter) -> std::io::Result<Self> {
-        let (stop, stopped) = mpsc::channel();
-        let thread = std::thread::Builder::new()
-            .name("health-watch".to_owned())
-            .spawn(move || watch(&beat, &disk, &reporter, &stopped))?;
-        Ok(Self { stop: Some(stop), thread: Some(thread) })
-    }
-}
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        drop(self.stop.take());
-        if let Some(thread) = self.thread.take()
-            && thread.join().is_err()
-        {
-            tracing::error!("the health watch had failed");
+/// Starts the watching thread.
+pub(crate) fn start(beat: Beat, disk: Busy, reporter: Reporter) -> std::io::Result<Background> {
+    Background::start("health-watch", move |stopped| {
+        let (mut was_stalled, mut was_hung) = (false, false);
+        while sleep(stopped, LOOK_EVERY) {
+            let stalled = beat.stalled_for() >= LIMIT;
+            let hung = disk.elapsed().is_some_and(|elapsed| elapsed >= LIMIT);
+            if std::mem::replace(&mut was_stalled, stalled) != stalled {
+                reporter.set_ill(Illness::Loop, stalled);
+            }
+            if std::mem::replace(&mut was_hung, hung) != hung {
+                reporter.set_ill(Illness::Disk, hung);
+            }
         }
-    }
-}
-
-fn watch(beat: &Beat, disk: &Busy, reporter: &HealthReporter, stopped: &mpsc::Receiver<()>) {
-    let (mut was_stalled, mut was_hung) = (false, false);
-    while stopped.recv_timeout(LOOK_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
-        let stalled = beat.stalled_for() >= LIMIT;
-        let hung = disk.elapsed().is_some_and(|elapsed| elapsed >= LIMIT);
-        if std::mem::replace(&mut was_stalled, stalled) != stalled {
-            reporter.set_ill(Illness::Loop, stalled);
-        }
-        if std::mem::replace(&mut was_hung, hung) != hung {
-            reporter.set_ill(Illness::Disk, hung);
-        }
-    }
+    })
 }

@@ -25,8 +25,7 @@ pub(super) fn is_quick(task: &Task) -> bool {
 }
 
 /// The number of long tasks that may run at once on so many threads.
-#[must_use]
-pub fn long_tasks(threads: usize) -> usize {
+pub(crate) fn long_tasks(threads: usize) -> usize {
     threads.saturating_sub(1).max(1)
 }
 
@@ -105,12 +104,12 @@ impl RunQueue {
     /// The next task of a free thread.
     pub(super) fn next(&mut self, now: Instant) -> Option<Waiting> {
         let waited = self.waits_since.map(|since| now.saturating_duration_since(since));
+        let mut class = Class::Short;
         if waited.is_some_and(|waited| self.short.is_empty() || waited >= PATIENCE) {
-            self.waits_since = None;
-            let task = self.take(Class::Long, |_| true);
-            return self.begin(task, Class::Long, now);
+            (self.waits_since, class) = (None, Class::Long);
         }
-        self.next_short(now)
+        let task = self.take(class, |_| true);
+        self.begin(task, class, now)
     }
 
     /// The next task of a thread that has ended a slice of a long one, which reads so many bytes for an account. While as many
@@ -153,11 +152,6 @@ impl RunQueue {
     pub(super) fn done(&mut self, id: u64, now: Instant) {
         self.running.retain(|task| task.id != id);
         self.wait(now);
-    }
-
-    fn next_short(&mut self, now: Instant) -> Option<Waiting> {
-        let task = self.take(Class::Short, |_| true);
-        self.begin(task, Class::Short, now)
     }
 
     /// Of the wanted tasks of a class, the first one of an account with the fewest running tasks.

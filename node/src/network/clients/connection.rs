@@ -94,30 +94,31 @@ async fn request(
     drop(frame);
     let request = match request.and_then(|request| caller.may_send(&request).map(|()| request)) {
         Ok(request) => request,
-        Err(refused) => {
-            return answer(writer, frame::encode(&ClientResponse::Error(refused), b"")).await;
-        }
+        Err(refused) => return answer(writer, ClientResponse::Error(refused)).await,
     };
-    if let ClientRequest::Upload(job) = request {
-        drop(room);
-        return upload::serve(&shared, Upload { job, caller, share }, reader, writer).await;
-    }
-    if request == ClientRequest::Session {
-        drop(room);
-        return open_session(&shared, &caller, Duplex(writer, reader)).await;
-    }
-    if let ClientRequest::Log { boot, after, wait_ms } = request {
-        drop(room);
-        let wait = Duration::from_millis(wait_ms.into());
-        let response = tokio::select! {
-            response = shared.history.after(boot, after, wait) => response,
-            () = &mut gone => return Err(Ended::ClientLeft),
-        };
-        return answer(writer, frame::encode(&response, b"")).await;
-    }
-    if let ClientRequest::Chaos(order) = request {
-        let response = chaos::obey(shared.chaos.as_ref(), order, &shared.history);
-        return answer(writer, frame::encode(&response, b"")).await;
+    match request {
+        ClientRequest::Upload(job) => {
+            drop(room);
+            return upload::serve(&shared, Upload { job, caller, share }, reader, writer).await;
+        }
+        ClientRequest::Session => {
+            drop(room);
+            return open_session(&shared, &caller, Duplex(writer, reader)).await;
+        }
+        ClientRequest::Log { boot, after, wait_ms } => {
+            drop(room);
+            let wait = Duration::from_millis(wait_ms.into());
+            let (boot, events) = tokio::select! {
+                found = shared.history.after(boot, after, wait) => found,
+                () = &mut gone => return Err(Ended::ClientLeft),
+            };
+            return answer(writer, ClientResponse::Log { boot, events }).await;
+        }
+        ClientRequest::Chaos(order) => {
+            let response = chaos::obey(shared.chaos.as_ref(), order, &shared.history);
+            return answer(writer, response).await;
+        }
+        _ => {}
     }
     let ticket = next_ticket(&shared);
     let (sender, answered) = oneshot::channel();
@@ -129,7 +130,7 @@ async fn request(
         .await?;
     tokio::select! {
         // The sender is dropped only after an answer, or when the node stops.
-        frame = answered => answer(writer, frame.map_err(|_| Ended::Stopped)?).await,
+        frame = answered => write_only(writer, frame.map_err(|_| Ended::Stopped)?).await,
         () = &mut gone => {
             if lock(&shared.waiting).remove(&ticket).is_some() {
                 report(&shared, ClientEvent::left(ticket)).await?;
@@ -150,26 +151,24 @@ fn request_in(frame: &Bytes) -> Result<Result<ClientRequest, ClientError>, Frame
 
 /// Hands a stream to a session, which ends with it.
 async fn open_session(shared: &Shared, caller: &Caller, mut stream: Duplex) -> Result<(), Ended> {
-    let sessions = shared
-        .sessions
-        .as_ref()
-        .ok_or_else(|| ClientError::unavailable("this node runs no statements"));
-    match sessions.and_then(|sessions| sessions.open(caller.clone())) {
-        Ok(session) => {
-            stream
-                .0
-                .write(frame::encode(&ClientResponse::Accepted, b""))
-                .await
-                .map_err(|_| Ended::ClientLeft)?;
-            session.serve(Box::new(stream));
-            Ok(())
-        }
-        Err(refused) => answer(stream.0, frame::encode(&ClientResponse::Error(refused), b"")).await,
-    }
+    let none = || ClientError::unavailable("this node runs no statements");
+    let sessions = shared.sessions.as_ref().ok_or_else(none);
+    let session = match sessions.and_then(|sessions| sessions.open(caller.clone())) {
+        Ok(session) => session,
+        Err(refused) => return answer(stream.0, ClientResponse::Error(refused)).await,
+    };
+    let accepted = frame::encode(&ClientResponse::Accepted, b"");
+    stream.0.write(accepted).await.map_err(|_| Ended::ClientLeft)?;
+    session.serve(Box::new(stream));
+    Ok(())
 }
 
-/// Writes the only answer on a stream.
-async fn answer(mut writer: FrameWriter, frame: Bytes) -> Result<(), Ended> {
+async fn answer(writer: FrameWriter, response: ClientResponse) -> Result<(), Ended> {
+    write_only(writer, frame::encode(&response, b"")).await
+}
+
+/// Writes the only frame on a stream.
+async fn write_only(mut writer: FrameWriter, frame: Bytes) -> Result<(), Ended> {
     writer.write(frame).await.map_err(|_| Ended::ClientLeft)?;
     writer.finish();
     Ok(())

@@ -24,8 +24,7 @@ const REQUESTS: usize = 256;
 const REQUEST_BYTES: usize = 64 << 10;
 
 /// Takes the requests of clients in this process.
-#[derive(Debug)]
-pub struct InsideGate {
+pub(crate) struct InsideGate {
     shared: Arc<Shared>,
     gate: Gate,
     clock: ClockCheck,
@@ -71,17 +70,13 @@ impl Node for InsideGate {
 
 impl InsideGate {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self {
-            shared,
-            gate: Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES),
-            clock: ClockCheck::default(),
-        }
+        let gate = Gate::new(REQUESTS, REQUESTS * REQUEST_BYTES);
+        Self { shared, gate, clock: ClockCheck::default() }
     }
 
-    /// Requests under way, and how many may be.
-    #[must_use]
-    pub fn load(&self) -> (usize, usize) {
-        (self.gate.taken(), REQUESTS)
+    /// The name of its queue, the requests under way, and how many may be.
+    pub(crate) fn load(&self) -> (&'static str, usize, usize) {
+        ("http", self.gate.taken(), REQUESTS)
     }
 
     async fn report<T>(

@@ -21,14 +21,10 @@ pub(super) struct Share {
     connections: Arc<Semaphore>,
 }
 
-/// A connection that counts.
-#[derive(Debug)]
-pub(super) struct Connected(#[expect(dead_code, reason = "its end counts")] OwnedSemaphorePermit);
-
 impl Share {
     /// Takes the place of a connection; `None` if the client has too many.
-    pub(super) fn connect(&self) -> Option<Connected> {
-        Arc::clone(&self.connections).try_acquire_owned().ok().map(Connected)
+    pub(super) fn connect(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.connections).try_acquire_owned().ok()
     }
 }
 

@@ -38,12 +38,6 @@ pub(super) enum Ended {
     Stopped,
 }
 
-impl From<Stopped> for Ended {
-    fn from(_: Stopped) -> Self {
-        Self::Stopped
-    }
-}
-
 impl From<ReadError> for Ended {
     fn from(error: ReadError) -> Self {
         match error {
@@ -55,13 +49,13 @@ impl From<ReadError> for Ended {
 
 /// What clients send to the core.
 #[derive(Debug)]
-pub struct ClientEvent {
+pub(crate) struct ClientEvent {
     /// A request, which [`super::Clients::reply`] answers; a batch whose payload matches its hash, which
     /// [`super::Clients::batch_reply`] answers; or that a client has left. Uploads, sessions, `Log` and `Chaos` are
     /// handled in this module, and never get here.
-    pub input: Input,
+    pub(crate) input: Input,
     /// The span for log lines about it.
-    pub span: Span,
+    pub(crate) span: Span,
 }
 
 impl ClientEvent {
@@ -128,22 +122,12 @@ impl Arrival {
     }
 }
 
-impl std::fmt::Debug for Shared {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "clients of {:?}", self.endpoint.local_addr())
-    }
-}
-
 /// A new ticket for a request or batch.
 pub(super) fn next_ticket(shared: &Shared) -> u64 {
     shared.next_ticket.fetch_add(1, Ordering::Relaxed)
 }
 
-/// The core takes no more events.
-#[derive(Debug)]
-pub(super) struct Stopped;
-
 /// Reports an event to the core; waits while the core is behind.
-pub(super) async fn report(shared: &Shared, event: ClientEvent) -> Result<(), Stopped> {
-    shared.events.send(event).await.map_err(|_| Stopped)
+pub(super) async fn report(shared: &Shared, event: ClientEvent) -> Result<(), Ended> {
+    shared.events.send(event).await.map_err(|_| Ended::Stopped)
 }

@@ -1,7 +1,6 @@
 //! The loop of detector and election: reads datagrams, runs timers, carries out effects. Runs on
 //! the gossip thread.
 
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,6 +8,7 @@ use std::time::{Duration, Instant};
 use cortado_membership::{DetectorConfig, Effect, Lead, Membership, Output, View};
 use cortado_protocol::event::Happening;
 use cortado_transport::{Endpoint, EndpointError, Kind};
+use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -37,7 +37,7 @@ pub(super) struct News {
 pub(super) struct Driver {
     membership: Membership,
     endpoint: Endpoint,
-    local: SocketAddr,
+    pub(super) local: SocketAddr,
     links: Links,
     arriving: mpsc::Receiver<Arrival>,
     seeds: watch::Receiver<Vec<SocketAddr>>,
@@ -102,10 +102,6 @@ impl Driver {
         })
     }
 
-    pub(super) fn local_addr(&self) -> SocketAddr {
-        self.local
-    }
-
     pub(super) async fn run(
         mut self,
         mut commands: mpsc::UnboundedReceiver<Command>,
@@ -114,15 +110,7 @@ impl Driver {
         self.carry_out();
         loop {
             let deadline = self.membership.next_deadline().map(|at| self.started + at);
-            let due = async {
-                match deadline {
-                    Some(at) => {
-                        tokio::time::sleep_until(at.into()).await;
-                        at.elapsed() > LATE
-                    }
-                    None => std::future::pending().await,
-                }
-            };
+            let due = OptionFuture::from(deadline.map(|at| tokio::time::sleep_until(at.into())));
             tokio::select! {
                 biased;
                 Some(arrival) = self.arriving.recv() => self.take(arrival),
@@ -131,24 +119,7 @@ impl Driver {
                     None => return Err(GossipError::Failed),
                 },
                 command = commands.recv() => match command {
-                    Some(Command::Started { peer_port, client_port }) => {
-                        self.membership.set_started(self.now(), peer_port, client_port);
-                    }
-                    Some(Command::Draining(draining)) => {
-                        self.membership.set_draining(self.now(), draining);
-                    }
-                    Some(Command::Troubles(troubles)) => {
-                        self.membership.add_troubles(self.now(), &troubles);
-                    }
-                    Some(Command::Ill(illness, is_bad)) => {
-                        self.membership.set_ill(self.now(), illness, is_bad);
-                    }
-                    Some(Command::Unreached(nodes, cut_off)) => {
-                        self.membership.set_unreached(self.now(), nodes, cut_off);
-                    }
-                    Some(Command::Forget(nodes)) => {
-                        self.membership.forget(self.now(), &nodes);
-                    }
+                    Some(Command::Change(change)) => change(&mut self.membership, self.started.elapsed()),
                     Some(Command::Leave(said)) => {
                         self.membership.leave(self.now());
                         self.carry_out();
@@ -175,7 +146,7 @@ impl Driver {
                     written.map_err(GossipError::Persist)?;
                     self.send_held();
                 }
-                late = due => self.tick(late).await,
+                Some(()) = due => self.tick(deadline.is_some_and(|at| at.elapsed() > LATE)).await,
             }
             while let Ok(arrival) = self.arriving.try_recv() {
                 self.take(arrival);
@@ -201,11 +172,7 @@ impl Driver {
 
     fn publish_refused(&self) {
         let refused = (self.endpoint.refusals().counts().collect(), self.membership.counters());
-        self.news.refused.send_if_modified(|old| {
-            let news = *old != refused;
-            *old = refused;
-            news
-        });
+        self.news.refused.send_replace(refused);
     }
 
     fn move_to(&mut self, address: IpAddr) {
@@ -266,13 +233,8 @@ impl Driver {
     /// Doubts the connections to members that have a new generation in this view.
     fn doubt_renewed(&mut self, view: &View) {
         let before = self.news.views.borrow();
-        let known: HashMap<_, _> = before
-            .members
-            .iter()
-            .map(|member| (member.identity.id, member.identity.generation))
-            .collect();
         for now in view.members.iter().map(|member| &member.identity) {
-            if known.get(&now.id) != Some(&now.generation) {
+            if before.get(now.id).is_none_or(|known| known.identity.generation != now.generation) {
                 self.links.doubt(now.id);
             }
         }

@@ -69,14 +69,14 @@ fn start(certificates: &Certificates, number: usize, seeds: Vec<String>, disk: &
 
 /// Waits until the node's view fulfils the condition.
 async fn until(gossip: &Gossip, wanted: impl FnMut(&View) -> bool) -> View {
-    let mut views = gossip.views();
+    let mut views = gossip.views.clone();
     let view = tokio::time::timeout(DEADLINE, views.wait_for(wanted)).await;
     view.expect("the view did not become as wanted in time").unwrap().clone()
 }
 
 /// Waits until the node follows this leader.
 async fn follows(gossip: &Gossip, leader: NodeId) {
-    let mut leaders = gossip.leaders();
+    let mut leaders = gossip.leaders.clone();
     let led = leaders.wait_for(|lead| lead.leader == Some(leader));
     tokio::time::timeout(DEADLINE, led).await.expect("another one leads in time").unwrap();
 }
@@ -91,13 +91,13 @@ async fn nodes_find_each_other_and_notice_crashes_drains_and_departures() {
     let disks: Vec<Disk> = (0..3).map(|_| Disk::default()).collect();
     let first = start(&certificates, 1, Vec::new(), &disks[0]);
     // The first seed is a name, so that it is looked up; no node listens at the second.
-    let seeds = vec![format!("localhost:{}", first.local_addr().port()), "127.0.0.1:9".to_owned()];
+    let seeds = vec![format!("localhost:{}", first.local.port()), "127.0.0.1:9".to_owned()];
     let second = start(&certificates, 2, seeds.clone(), &disks[1]);
     let third = start(&certificates, 3, seeds, &disks[2]);
     let all = [node(1), node(2), node(3)];
     for gossip in [&first, &second, &third] {
         let view = until(gossip, sees(&all)).await;
-        assert_eq!(view.get(node(3)).unwrap().identity.gossip_addr(), third.local_addr());
+        assert_eq!(view.get(node(3)).unwrap().identity.gossip_addr(), third.local);
         follows(gossip, node(3)).await;
     }
 
@@ -134,7 +134,7 @@ async fn nodes_find_each_other_and_notice_crashes_drains_and_departures() {
 async fn a_node_of_another_authority_stays_out() {
     let (ours, theirs) = (Certificates::new(), Certificates::new());
     let first = start(&ours, 1, Vec::new(), &Disk::default());
-    let seeds = vec![first.local_addr().to_string()];
+    let seeds = vec![first.local.to_string()];
     let stranger = start(&theirs, 2, seeds.clone(), &Disk::default());
     let friend = start(&ours, 3, seeds, &Disk::default());
     until(&first, sees(&[node(1), node(3)])).await;
@@ -143,8 +143,8 @@ async fn a_node_of_another_authority_stays_out() {
         counts.iter().any(|(kind, count)| *kind == Refusal::UnknownAuthority && *count > 0)
     });
     tokio::time::timeout(DEADLINE, counted).await.unwrap().unwrap();
-    assert_eq!(stranger.views().borrow().live(), [node(2)]);
-    assert_eq!(first.views().borrow().live(), [node(1), node(3)]);
+    assert_eq!(stranger.views.borrow().live(), [node(2)]);
+    assert_eq!(first.views.borrow().live(), [node(1), node(3)]);
     friend.stop().unwrap();
 }
 
@@ -154,14 +154,14 @@ async fn what_was_refused_just_before_a_departure_is_counted() {
     let gossip = start(&certificates, 1, Vec::new(), &Disk::default());
     let any_port = (Ipv4Addr::LOCALHOST, 0).into();
     let other = Endpoint::node(Kind::Gossip, any_port, &certificates.node(node(2))).unwrap();
-    let connection = other.dial(gossip.local_addr(), Some(node(1))).await.unwrap();
+    let connection = other.dial(gossip.local, Some(node(1))).await.unwrap();
     // Far more than the send buffer and the first congestion window hold: the node has read the first datagrams
     // when the last one is taken.
     for _ in 0..1_000 {
         connection.send_datagram_wait(Bytes::from_static(&[0xff; 1_000])).await.unwrap();
     }
     gossip.leave().await;
-    let (_, datagrams) = gossip.refused();
+    let (_, datagrams) = gossip.refused.borrow().clone();
     assert!(datagrams.malformed > 0, "{datagrams:?}");
 }
 
@@ -176,12 +176,12 @@ async fn a_generation_that_is_not_on_disk_ends_the_detector() {
     }
     let certificates = Certificates::new();
     let gossip = start(&certificates, 1, Vec::new(), &Disk::default());
-    let taken = gossip.local_addr();
+    let taken = gossip.local;
     let config = |bind| GossipConfig {
         bind,
         tls: certificates.node(node(2)),
         profile: Profile::Shared,
-        me: gossip.views().borrow().get(node(1)).unwrap().identity,
+        me: gossip.views.borrow().get(node(1)).unwrap().identity,
         follow_own_name: false,
         seeds: Vec::new(),
         known: Vec::new(),
@@ -195,7 +195,7 @@ async fn a_generation_that_is_not_on_disk_ends_the_detector() {
         Err(GossipError::Endpoint(EndpointError::Bind { .. }))
     ));
     let broken = Gossip::start(config((Ipv4Addr::LOCALHOST, 0).into()), Broken).unwrap();
-    let mut views = broken.views();
+    let mut views = broken.views.clone();
     broken.set_draining(true);
     // Draining needs a new generation.
     let closed = async { while views.changed().await.is_ok() {} };
@@ -215,7 +215,7 @@ async fn a_disk_that_hangs_makes_the_detector_silent_not_deaf() {
     }
     let certificates = Certificates::new();
     let first = start(&certificates, 1, Vec::new(), &Disk::default());
-    let seeds = vec![first.local_addr().to_string()];
+    let seeds = vec![first.local.to_string()];
     let (go_on, words) = std::sync::mpsc::channel();
     let config = configured(&certificates, 2, seeds.clone(), Vec::new());
     let hanging = Gossip::start(config, Hanging(Mutex::new(words))).unwrap();
@@ -226,7 +226,7 @@ async fn a_disk_that_hangs_makes_the_detector_silent_not_deaf() {
     until(&hanging, |view| view.get(node(3)).is_some()).await;
     let drains =
         |view: &View| view.get(node(2)).is_some_and(|member| member.state == MemberState::Draining);
-    assert!(!drains(&first.views().borrow()), "nothing of it is said before it is on disk");
+    assert!(!drains(&first.views.borrow()), "nothing of it is said before it is on disk");
     // Completes many writes: the node may need several generations if it was declared down
     // meanwhile.
     let _ = (0..100).try_for_each(|_| go_on.send(()));
@@ -239,7 +239,7 @@ async fn a_starting_node_knows_the_members_and_neither_serves_nor_leads() {
     let certificates = Certificates::new();
     let first = start(&certificates, 1, Vec::new(), &Disk::default());
     let starting = |number| {
-        let seeds = vec![first.local_addr().to_string()];
+        let seeds = vec![first.local.to_string()];
         let mut config = configured(&certificates, number, seeds, Vec::new());
         config.me.starting = true;
         (config.me, Gossip::start(config, Disk::default()).unwrap())
@@ -249,10 +249,10 @@ async fn a_starting_node_knows_the_members_and_neither_serves_nor_leads() {
     assert_eq!(until(&first, |view| starters(view) == 2).await.reachable(), [node(1)]);
     until(&second, sees(&[node(1)])).await;
     follows(&first, node(1)).await;
-    assert_ne!(third.leaders().borrow().leader, Some(node(3)));
+    assert_ne!(third.leaders.borrow().leader, Some(node(3)));
 
     second.set_started(Identity { peer_port: 7, ..me }).await;
-    assert!(second.views().borrow().live().contains(&node(2)));
+    assert!(second.views.borrow().live().contains(&node(2)));
     let view = until(&first, sees(&[node(1), node(2)])).await;
     assert_eq!(view.get(node(2)).unwrap().identity.peer_port, 7);
     follows(&first, node(2)).await;

@@ -2,47 +2,46 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use cortado_membership::{Counters, Identity, KnownPeer, Profile, Trouble};
-use cortado_protocol::NodeId;
-use cortado_protocol::health::Illness;
+use cortado_membership::{Counters, Identity, KnownPeer, Membership, Profile};
 use cortado_transport::{EndpointError, NetworkFaults, NodeTls, Refusal};
 use tokio::sync::oneshot;
 
 use crate::telemetry::history::History;
 
 /// Numbers of refused connections, by kind, and of faulty datagrams, since the start.
-pub type Refused = (Vec<(Refusal, u64)>, Counters);
+pub(crate) type Refused = (Vec<(Refusal, u64)>, Counters);
 
 /// Settings of the detector.
 #[derive(Clone, Debug)]
-pub struct GossipConfig {
+pub(crate) struct GossipConfig {
     /// Address to listen on.
-    pub bind: SocketAddr,
+    pub(crate) bind: SocketAddr,
     /// Certificates; they name this node and its cluster.
-    pub tls: NodeTls,
+    pub(crate) tls: NodeTls,
     /// Timing of the detector.
-    pub profile: Profile,
+    pub(crate) profile: Profile,
     /// What this node announces about itself. Its generation must be on disk already. A gossip port
     /// of 0 stands for the port that was bound.
-    pub me: Identity,
+    pub(crate) me: Identity,
     /// Whether the address in `me` follows the host's own name.
-    pub follow_own_name: bool,
+    pub(crate) follow_own_name: bool,
     /// Addresses of other nodes, `host:port`. Names are looked up repeatedly.
-    pub seeds: Vec<String>,
+    pub(crate) seeds: Vec<String>,
     /// What the last call of [`Memory::known`] saved.
-    pub known: Vec<KnownPeer>,
+    pub(crate) known: Vec<KnownPeer>,
     /// Seed of the detector's random choices; let it differ between nodes and starts.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Records the events.
-    pub history: History,
+    pub(crate) history: History,
     /// The faults of the network, if it can be disturbed.
-    pub faults: Option<NetworkFaults>,
+    pub(crate) faults: Option<NetworkFaults>,
 }
 
 /// Saves what the detector needs after a restart. `persist` runs on a blocking thread, `known` on
 /// the detector's thread.
-pub trait Memory: Send + Sync + 'static {
+pub(crate) trait Memory: Send + Sync + 'static {
     /// Writes and syncs the generation; may block. The detector uses the generation only after this
     /// returns.
     ///
@@ -56,7 +55,7 @@ pub trait Memory: Send + Sync + 'static {
 
 /// Why the detector ended.
 #[derive(Debug, thiserror::Error)]
-pub enum GossipError {
+pub(crate) enum GossipError {
     /// It could not start.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
@@ -72,14 +71,11 @@ pub enum GossipError {
     Failed,
 }
 
-#[derive(Debug)]
+/// A change of the membership at a time.
+type Change = Box<dyn FnOnce(&mut Membership, Duration) + Send>;
+
 pub(super) enum Command {
-    Started { peer_port: u16, client_port: u16 },
-    Draining(bool),
+    Change(Change),
     Leave(oneshot::Sender<()>),
     Stop,
-    Troubles(Vec<Trouble>),
-    Ill(Illness, bool),
-    Unreached(Vec<NodeId>, bool),
-    Forget(Vec<(NodeId, u64)>),
 }

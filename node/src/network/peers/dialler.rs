@@ -4,8 +4,6 @@
 //! The link uses the peer's connection if there is one. If both nodes have dialled, the one with the higher name
 //! closes its connection and moves its link to the other.
 
-use std::collections::hash_map::RandomState;
-use std::hash::BuildHasher;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,6 +22,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use super::listener;
 use super::shared::{
     Channel, HELLO_TIMEOUT, Link, PeerEvent, SMALL_FRAME_BYTES, Shared, Stopped, close, lost,
+    refused,
 };
 
 /// Frames written at once.
@@ -84,20 +83,16 @@ pub(super) async fn keep_link(
                 shared.dial_refusals.note(kind, address, &format_args!("{peer}: {error}"));
             }
         }
+        // The random part keeps nodes from dialling at the same moment.
+        let jittered = pause.mul_f64(rand::random_range(0.5..=1.0));
         tokio::select! {
-            () = tokio::time::sleep(jittered(pause)) => {}
+            () = tokio::time::sleep(jittered) => {}
             () = shared.offered(peer, address), if !was_short => {}
             // Dials a new address at once.
             changed = target.changed(), if !was_short => if changed.is_err() { return },
         }
         pause = (pause * 2).min(LONGEST_PAUSE);
     }
-}
-
-/// A random time from half the pause to all of it, so that nodes do not dial at the same moment.
-fn jittered(pause: Duration) -> Duration {
-    let random = RandomState::new().hash_one(0u8);
-    pause / 2 + (pause / 2).mul_f64(random as f64 / u64::MAX as f64)
 }
 
 /// Runs one link, on the peer's connection or on a new one, and closes that connection.
@@ -139,8 +134,7 @@ async fn open(shared: &Shared, peer: NodeId, address: SocketAddr) -> Result<Chan
     }
     let connection = shared.endpoint.dial(address, Some(peer)).await?;
     // The handshake has said how many streams the peer allows.
-    let no_stream = ConnectError::Refused { refusal: Refusal::Misbehaved, side: Side::Us };
-    let stream = connection.open_bi().now_or_never().ok_or(no_stream)??;
+    let stream = connection.open_bi().now_or_never().ok_or(refused(Refusal::Misbehaved))??;
     Ok(Channel { connection, stream })
 }
 
@@ -148,7 +142,7 @@ async fn greet(shared: &Shared, peer: NodeId, channel: Channel) -> Result<Greete
     let Channel { connection, stream: (send, recv) } = channel;
     let refuse = |refusal: Refusal| {
         connection.close(refusal.code(), b"greeting refused");
-        ConnectError::Refused { refusal, side: Side::Us }
+        refused(refusal)
     };
     let greeting = async {
         let mut writer = FrameWriter::new(send);
@@ -164,10 +158,8 @@ async fn greet(shared: &Shared, peer: NodeId, channel: Channel) -> Result<Greete
         let (terms, hello) = (shared.check(&greeting, peer).map_err(refuse)?, greeting.0);
         Ok(Greeted { connection: connection.clone(), reader, writer, hello, terms, resume })
     };
-    match tokio::time::timeout(HELLO_TIMEOUT, greeting).await {
-        Ok(greeted) => greeted,
-        Err(_) => Err(refuse(Refusal::Timeout)),
-    }
+    let greeted = tokio::time::timeout(HELLO_TIMEOUT, greeting).await;
+    greeted.unwrap_or_else(|_| Err(refuse(Refusal::Timeout)))
 }
 
 /// Reports `LinkUp`, carries frames until the link is lost or has to move, and reports
@@ -190,24 +182,21 @@ async fn run(
     tracing::info!(%peer, %address, boot = hello.boot, "link up");
     shared.report(PeerEvent::LinkUp { peer, hello, terms }).await?;
     let written = Notify::new();
+    let give_up = |why: &str| {
+        connection.close(0u32.into(), why.as_bytes());
+        Ok(why.to_owned())
+    };
     let reason = tokio::select! {
         reason = write(shared, peer, writer, queued, &connection, &written) => Ok(reason.to_string()),
-        () = silence(&connection, &written) => {
-            connection.close(0u32.into(), b"no answer");
-            Ok("no answer".into())
-        }
+        () = silence(&connection, &written) => give_up("no answer"),
         reason = read(shared, peer, reader, &connection) => reason,
         reason = shared.endpoint.register().close_once_barred(&connection) => Ok(reason.to_string()),
         () = shared.offered(peer, address), if gives_way => {
             has_moved = true;
-            connection.close(0u32.into(), b"both nodes have dialled");
-            Ok("both nodes have dialled".into())
+            give_up("both nodes have dialled")
         }
         // It fails only when the sender of targets is gone.
-        _ = target.wait_for(|wanted| *wanted != Some(address)) => {
-            connection.close(0u32.into(), b"no longer wanted");
-            Ok("no longer wanted".into())
-        }
+        _ = target.wait_for(|wanted| *wanted != Some(address)) => give_up("no longer wanted"),
     };
     lock(&shared.links).remove(&peer);
     tracing::info!(%peer, reason = reason.as_deref().unwrap_or("stopping"), "link down");

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
 use cortado_core::Input;
 use cortado_protocol::NodeId;
 use cortado_protocol::frame::{from_postcard, split};
@@ -20,6 +19,7 @@ use quinn::{Connection, RecvStream, SendStream};
 use super::answers::Answers;
 use super::shared::{
     Channel, HELLO_TIMEOUT, PeerEvent, SMALL_FRAME_BYTES, Seat, Shared, Stopped, close, lost,
+    refused,
 };
 
 /// A link on which the peer has greeted.
@@ -93,10 +93,6 @@ async fn serve_link(
     }
 }
 
-fn refused(refusal: Refusal) -> ConnectError {
-    ConnectError::Refused { refusal, side: Side::Us }
-}
-
 async fn greet(
     shared: &Shared,
     node: NodeId,
@@ -157,25 +153,17 @@ async fn read(
     connection: &Connection,
 ) -> Result<ConnectError, Stopped> {
     loop {
-        let event = match reader.next().await {
-            Ok(Some(frame)) => {
-                event_of(conn, from, &frame).inspect(|(seq, _)| answers.arrived(*seq, frame.len()))
-            }
-            Err(ReadError::Frame(_)) => None,
+        let frame = match reader.next().await {
+            Ok(Some(frame)) => frame,
+            Err(ReadError::Frame(_)) => return Ok(refused(Refusal::Misbehaved)),
             Ok(None) | Err(ReadError::Lost(_)) => return Ok(lost(connection)),
         };
-        let Some((_, event)) = event else { return Ok(refused(Refusal::Misbehaved)) };
-        shared.report(event).await?;
-    }
-}
-
-/// The number and the event of a frame; `None` if the protocol does not allow the frame.
-fn event_of(conn: u64, from: NodeId, frame: &Bytes) -> Option<(u64, PeerEvent)> {
-    let (head, tail) = split(frame).ok()?;
-    match from_postcard(head) {
-        Ok(LinkFrame::Message { seq, message }) => {
-            Some((seq, PeerEvent::Input(Input::Message { conn, from, seq, message, tail })))
-        }
-        Ok(LinkFrame::Ack { .. }) | Err(_) => None,
+        let decoded =
+            split(&frame).ok().and_then(|(head, tail)| Some((from_postcard(head).ok()?, tail)));
+        let Some((LinkFrame::Message { seq, message }, tail)) = decoded else {
+            return Ok(refused(Refusal::Misbehaved));
+        };
+        answers.arrived(seq, frame.len());
+        shared.report(PeerEvent::Input(Input::Message { conn, from, seq, message, tail })).await?;
     }
 }

@@ -27,7 +27,7 @@ pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Events on links. `conn` numbers the links that peers opened; numbers are not reused.
 #[derive(Debug)]
-pub enum PeerEvent {
+pub(crate) enum PeerEvent {
     /// This node's link to the peer is up. Send from [`Hello::seq`] on, the number that the peer
     /// expects.
     LinkUp {
@@ -54,23 +54,23 @@ pub enum PeerEvent {
 
 /// Settings of the links.
 #[derive(Clone, Debug)]
-pub struct PeersConfig {
+pub(crate) struct PeersConfig {
     /// Address to listen on.
-    pub bind: SocketAddr,
+    pub(crate) bind: SocketAddr,
     /// Certificates; they name this node and its cluster.
-    pub tls: NodeTls,
+    pub(crate) tls: NodeTls,
     /// The generation of this run of the node.
-    pub boot: u64,
+    pub(crate) boot: u64,
     /// The id of this node's log.
-    pub log: LogId,
+    pub(crate) log: LogId,
     /// This node's terms.
-    pub terms: Terms,
+    pub(crate) terms: Terms,
     /// The faults of the network, if it can be disturbed.
-    pub faults: Option<NetworkFaults>,
+    pub(crate) faults: Option<NetworkFaults>,
 }
 
 /// Returns the lowest unacknowledged number of the messages to a peer. Called before each `Hello`.
-pub type Resume = Arc<dyn Fn(NodeId) -> u64 + Send + Sync>;
+pub(crate) type Resume = Arc<dyn Fn(NodeId) -> u64 + Send + Sync>;
 
 /// A peer's current link. Its task holds the lock from `Inbound` to `InboundClosed`. A newer
 /// link closes the older one and waits for the lock.
@@ -115,12 +115,6 @@ pub(super) struct Link {
     pub(super) queue: mpsc::UnboundedSender<Bytes>,
     /// The next number the link can carry; see [`super::Peers::send`].
     pub(super) next: u64,
-}
-
-impl std::fmt::Debug for Shared {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "links of {}", self.config.tls.node())
-    }
 }
 
 impl Shared {
@@ -187,6 +181,11 @@ pub(super) fn close(connection: &Connection, code: VarInt, reason: &str) {
     if connection.close_reason().is_none() {
         connection.close(code, reason.as_bytes());
     }
+}
+
+/// This node refuses a link.
+pub(super) fn refused(refusal: Refusal) -> ConnectError {
+    ConnectError::Refused { refusal, side: Side::Us }
 }
 
 /// Why a connection was lost.

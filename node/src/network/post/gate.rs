@@ -24,21 +24,19 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 /// Where requests may go. Cheap to clone.
 #[derive(Clone)]
-pub struct Gate {
+pub(crate) struct Gate {
     destinations: Arc<Destinations>,
     is_admins: bool,
 }
 
 impl Gate {
     /// The gate for the webhooks of admins' streams, or for those of other clients' streams.
-    #[must_use]
-    pub fn new(destinations: &Destinations, is_admins: bool) -> Self {
+    pub(crate) fn new(destinations: &Destinations, is_admins: bool) -> Self {
         Self { destinations: Arc::new(destinations.clone()), is_admins }
     }
 
     /// The gate for a URL of the node's own settings: every address is allowed.
-    #[must_use]
-    pub fn open() -> Self {
+    pub(crate) fn open() -> Self {
         Self::new(&Destinations::default(), true)
     }
 

@@ -25,7 +25,7 @@ fn a_process_that_is_killed_while_it_works_leaves_no_evidence_against_the_job() 
     let data = tempfile::tempdir().unwrap();
     // Of a small process nothing is written.
     let notes = Notes::within(Some(1), data.path(), 3).unwrap();
-    let at_work = notes.at_work();
+    let at_work = notes.at_work.clone();
     let task = at_work.begin(JOB, "fold");
     let inner = at_work.begin(JobId(8), "map");
     at_work.takes(5);
@@ -65,9 +65,9 @@ fn if_the_kernel_ended_a_large_process_the_job_with_most_memory_is_to_blame() {
 fn a_job_in_whose_task_a_thread_panics_is_named_and_no_other() {
     let data = tempfile::tempdir().unwrap();
     let notes = Notes::start(data.path(), 4).unwrap();
-    let at_work = notes.at_work();
+    let at_work = notes.at_work.clone();
     let _other = at_work.begin(JobId(8), "map");
-    let worker = notes.at_work();
+    let worker = notes.at_work.clone();
     let panics = std::thread::spawn(move || {
         let _task = worker.begin(JOB, "finish");
         panic!("no such column");

@@ -6,7 +6,7 @@
 mod choice;
 mod engine;
 mod messages;
-pub mod service;
+pub(crate) mod service;
 mod socket;
 #[cfg(test)]
 pub(super) mod tests;
@@ -18,12 +18,13 @@ use std::time::Duration;
 
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use self::engine::Limits;
 use self::messages::{Answer, Connection, Request};
-use super::reviver::{Action, ENDS, ReviveError, Reviver};
+use super::reviver::{ENDS, ReviveError, Reviver};
 use crate::system::clock::unix_ms;
 
 /// Pause before the reviver asks for the ends of containers again.
@@ -33,15 +34,14 @@ const MARGIN: Duration = Duration::from_secs(2);
 
 /// Has the service inspect, kill and start containers.
 #[derive(Debug)]
-pub struct DockerReviver {
+pub(crate) struct DockerReviver {
     socket: PathBuf,
     limits: Limits,
 }
 
 impl DockerReviver {
     /// Revives the containers of the service that listens at `socket`.
-    #[must_use]
-    pub fn new(socket: &Path) -> Self {
+    pub(crate) fn new(socket: &Path) -> Self {
         let Limits { look, revive } = Limits::USUAL;
         let limits = Limits { look: look + MARGIN, revive: revive + MARGIN };
         Self { socket: socket.to_owned(), limits }
@@ -63,13 +63,6 @@ impl DockerReviver {
             Ok((Answer::Refused(reason), _)) => Err(ReviveError::Refused(reason)),
             Ok(answer) => Ok(answer),
             Err(error) => Err(ReviveError::NoService(self.socket.clone(), error)),
-        }
-    }
-
-    async fn act(&self, request: Request) -> Result<(), ReviveError> {
-        match self.ask(request, self.limits.revive).await?.0 {
-            Answer::Done => Ok(()),
-            other => Err(ReviveError::Refused(format!("an unexpected answer: {other:?}"))),
         }
     }
 
@@ -106,7 +99,7 @@ impl Reviver for DockerReviver {
         "docker"
     }
 
-    fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
+    fn inspect(&self, node: NodeId) -> BoxFuture<'_, Evidence> {
         Box::pin(async move {
             let answer = self.ask(Request::Inspect(node), self.limits.look).await;
             match answer.map(|(answer, _)| answer) {
@@ -119,12 +112,14 @@ impl Reviver for DockerReviver {
         })
     }
 
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
-        Box::pin(self.act(Request::Start(node)))
-    }
-
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
-        Box::pin(self.act(Request::Restart(node)))
+    fn revive(&self, node: NodeId, kill: bool) -> BoxFuture<'_, Result<(), ReviveError>> {
+        let request = if kill { Request::Restart(node) } else { Request::Start(node) };
+        Box::pin(async move {
+            match self.ask(request, self.limits.revive).await?.0 {
+                Answer::Done => Ok(()),
+                other => Err(ReviveError::Refused(format!("an unexpected answer: {other:?}"))),
+            }
+        })
     }
 
     /// Exit code 0 tells the engine that the stop was intended.

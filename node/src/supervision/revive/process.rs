@@ -10,11 +10,12 @@ use anyhow::Context;
 use cortado_local::{By, NodeDir, ProcessId, Start};
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
+use futures_util::future::BoxFuture;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use tokio::sync::mpsc;
 
-use super::reviver::{Action, ENDS, ReviveError, Reviver};
+use super::reviver::{ENDS, ReviveError, Reviver};
 use crate::system::priority::Launcher;
 use crate::telemetry::health::{self, Health};
 
@@ -23,7 +24,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Starts nodes whose folders lie beside this one's.
 #[derive(Debug)]
-pub struct ProcessReviver {
+pub(crate) struct ProcessReviver {
     folder: PathBuf,
     daemon: PathBuf,
     launcher: Launcher,
@@ -34,7 +35,7 @@ impl ProcessReviver {
     ///
     /// # Errors
     /// If `own` has no parent folder, or the system does not name the running program.
-    pub fn beside(own: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn beside(own: &Path) -> anyhow::Result<Self> {
         let own = std::path::absolute(own)?;
         let folder = own.parent().with_context(|| format!("{} has no parent", own.display()))?;
         let daemon = std::env::current_exe().context("can't tell which program this is")?;
@@ -42,8 +43,7 @@ impl ProcessReviver {
     }
 
     /// Revives nodes with a folder in `folder`, with the program `daemon` and the priority of this thread.
-    #[must_use]
-    pub fn new(folder: &Path, daemon: &Path) -> Self {
+    pub(crate) fn new(folder: &Path, daemon: &Path) -> Self {
         Self { folder: folder.to_owned(), daemon: daemon.to_owned(), launcher: Launcher::new() }
     }
 
@@ -52,34 +52,6 @@ impl ProcessReviver {
         let name = node.as_str();
         let named = name.bytes().any(|byte| byte != b'.');
         named.then(|| NodeDir::new(self.folder.join(name))).filter(NodeDir::is_node)
-    }
-
-    /// Runs a blocking action on the node's folder in another thread.
-    fn with<T: Send + 'static>(
-        &self,
-        node: NodeId,
-        act: impl FnOnce(Option<NodeDir>, PathBuf) -> T + Send + 'static,
-        failed: impl FnOnce() -> T + Send + 'static,
-    ) -> Action<'static, T> {
-        let (node_dir, daemon) = (self.node_dir(node), self.daemon.clone());
-        let acting = tokio::task::spawn_blocking(move || act(node_dir, daemon));
-        Box::pin(async move { acting.await.unwrap_or_else(|_| failed()) })
-    }
-
-    fn act(
-        &self,
-        node: NodeId,
-        act: impl FnOnce(&NodeDir, &Path) -> std::io::Result<Start> + Send + 'static,
-    ) -> Action<'static, Result<(), ReviveError>> {
-        let launcher = self.launcher.clone();
-        let acted = move |node_dir: Option<NodeDir>, daemon: PathBuf| {
-            let node_dir = node_dir.ok_or(ReviveError::NoFolder(node))?;
-            match launcher.call(move || act(&node_dir, &daemon))? {
-                Start::Started | Start::Running => Ok(()),
-                Start::Retired => Err(ReviveError::Retired),
-            }
-        };
-        self.with(node, acted, || Err(std::io::Error::other("the attempt failed").into()))
     }
 
     /// The nodes beside this one that run and are not watched, with their processes.
@@ -96,28 +68,24 @@ impl Reviver for ProcessReviver {
         "process"
     }
 
-    fn inspect(&self, node: NodeId) -> Action<'_, Evidence> {
-        let inspect = |node_dir: Option<NodeDir>, _| {
-            let Some(node_dir) = node_dir else { return Evidence::Unknown };
-            if node_dir.process().is_none() {
-                return if node_dir.is_retired() { Evidence::Retired } else { Evidence::Exited };
-            }
-            let Some(data) = data_folder(&node_dir) else { return Evidence::Unknown };
-            match health::check(&data) {
-                Health::Ok | Health::NotReady(_) => Evidence::Healthy,
-                Health::Starting => Evidence::Starting,
-                Health::Ill(_) => Evidence::Ill,
-            }
-        };
-        self.with(node, inspect, || Evidence::Unknown)
+    fn inspect(&self, node: NodeId) -> BoxFuture<'_, Evidence> {
+        let node_dir = self.node_dir(node);
+        let found = tokio::task::spawn_blocking(move || evidence(&node_dir?));
+        Box::pin(async { found.await.ok().flatten().unwrap_or(Evidence::Unknown) })
     }
 
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
-        self.act(node, |node_dir, daemon| node_dir.start(daemon, By::Peer))
-    }
-
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>> {
-        self.act(node, |node_dir, daemon| node_dir.restart(daemon, By::Peer))
+    fn revive(&self, node: NodeId, kill: bool) -> BoxFuture<'_, Result<(), ReviveError>> {
+        let (node_dir, daemon, launcher) =
+            (self.node_dir(node), self.daemon.clone(), self.launcher.clone());
+        let revived = tokio::task::spawn_blocking(move || {
+            let node_dir = node_dir.ok_or(ReviveError::NoFolder(node))?;
+            let start = if kill { NodeDir::restart } else { NodeDir::start };
+            match launcher.call(move || start(&node_dir, &daemon, By::Peer))? {
+                Start::Started | Start::Running => Ok(()),
+                Start::Retired => Err(ReviveError::Retired),
+            }
+        });
+        Box::pin(async { revived.await.map_err(|_| std::io::Error::other("the attempt failed"))? })
     }
 
     fn retire(&self, me: NodeId) {
@@ -177,9 +145,15 @@ impl Watched {
     }
 }
 
-/// A node's data folder, as its configuration names it.
-fn data_folder(node_dir: &NodeDir) -> Option<PathBuf> {
-    let text = std::fs::read_to_string(node_dir.config()).ok()?;
-    let config: toml::Table = text.parse().ok()?;
-    Some(node_dir.path().join(config.get("data")?.as_str()?))
+/// How the node in a folder is; `None` if its configuration names no data folder. May block.
+fn evidence(node_dir: &NodeDir) -> Option<Evidence> {
+    if node_dir.process().is_none() {
+        return Some(if node_dir.is_retired() { Evidence::Retired } else { Evidence::Exited });
+    }
+    let config: toml::Table = std::fs::read_to_string(node_dir.config()).ok()?.parse().ok()?;
+    Some(match health::check(&node_dir.path().join(config.get("data")?.as_str()?)) {
+        Health::Ok | Health::NotReady(_) => Evidence::Healthy,
+        Health::Starting => Evidence::Starting,
+        Health::Ill(_) => Evidence::Ill,
+    })
 }

@@ -1,31 +1,24 @@
-//! The trait of revivers. Supervision calls it.
+//! The trait of revivers. The supervisor calls it.
 
-use std::future::Future;
 use std::io;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_membership::Evidence;
 use cortado_protocol::NodeId;
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 
 /// Queue of ended nodes that were not handled yet.
 pub(super) const ENDS: usize = 64;
 
-/// An action of a reviver in progress.
-pub type Action<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
-pub enum ReviveError {
+pub(crate) enum ReviveError {
     /// It must stay down.
     #[error("it was stopped on purpose")]
     Retired,
-    /// Something else starts the nodes.
-    #[error("this node revives nobody: reviver = \"none\"")]
-    Disabled,
     /// Only a node on its machine can start it.
     #[error("{0} has no folder here")]
     NoFolder(NodeId),
@@ -65,23 +58,15 @@ impl From<bollard::errors::Error> for ReviveError {
 ///
 /// Starting a node that runs does nothing, and two supervisors may start a node at once. A node
 /// that was stopped on purpose is never started. A reviver touches only nodes of this cluster.
-pub trait Reviver: Send + Sync + 'static {
+pub(crate) trait Reviver: Send + Sync + 'static {
     /// Its name in the configuration and in events.
     fn name(&self) -> &'static str;
 
-    /// Whether it can revive nodes at all.
-    fn is_able(&self) -> bool {
-        true
-    }
-
     /// Finds out a node's health on its machine, without the cluster's network.
-    fn inspect(&self, node: NodeId) -> Action<'_, Evidence>;
+    fn inspect(&self, node: NodeId) -> BoxFuture<'_, Evidence>;
 
-    /// Starts a node that has ended.
-    fn start(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>>;
-
-    /// Kills a node and starts it again.
-    fn restart(&self, node: NodeId) -> Action<'_, Result<(), ReviveError>>;
+    /// Starts a node that has ended. With `kill`, it first ends one that runs.
+    fn revive(&self, node: NodeId, kill: bool) -> BoxFuture<'_, Result<(), ReviveError>>;
 
     /// Notes that this node ends on purpose and must not be started.
     fn retire(&self, _me: NodeId) {}

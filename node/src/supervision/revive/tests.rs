@@ -47,22 +47,21 @@ async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     tokio::time::timeout(LIMIT, looking).await.unwrap_or_else(|_| panic!("no {what} in time"))
 }
 
-/// What every reviver that can revive does.
+/// What every reviver does.
 async fn contract(bench: &dyn Bench) {
     let (reviver, node) = (bench.reviver(), bench.node());
-    assert!(reviver.is_able());
     // Unknown nodes are not started, and do not make the reviver fail.
     for stranger in [id("nobody"), id(".."), id(".")] {
         assert_eq!(reviver.inspect(stranger).await, Evidence::Unknown, "{stranger}");
-        assert!(reviver.start(stranger).await.is_err());
-        assert!(reviver.restart(stranger).await.is_err());
+        assert!(reviver.revive(stranger, false).await.is_err());
+        assert!(reviver.revive(stranger, true).await.is_err());
     }
 
     assert_eq!(reviver.inspect(node).await, Evidence::Exited);
-    reviver.start(node).await.unwrap();
+    reviver.revive(node, false).await.unwrap();
     let first = until("process", || bench.run(node)).await;
-    reviver.start(node).await.unwrap();
-    let (left, right) = tokio::join!(reviver.start(node), reviver.start(node));
+    reviver.revive(node, false).await.unwrap();
+    let (left, right) = tokio::join!(reviver.revive(node, false), reviver.revive(node, false));
     let started = (left, right);
     assert!(matches!(started, (Ok(()), Ok(()))), "{started:?}");
     assert_eq!(bench.run(node), Some(first.clone()), "to start what runs does nothing");
@@ -74,18 +73,18 @@ async fn contract(bench: &dyn Bench) {
     let seen = tokio::time::timeout(LIMIT, ends.recv()).await;
     assert_eq!(seen.expect("the end is seen in time"), Some(node));
     assert_eq!(reviver.inspect(node).await, Evidence::Exited);
-    reviver.start(node).await.unwrap();
+    reviver.revive(node, false).await.unwrap();
     let second = until("process", || bench.run(node)).await;
     assert_ne!(second, first);
     bench.pause(node);
     assert!(!matches!(reviver.inspect(node).await, Evidence::Exited | Evidence::Healthy));
-    reviver.restart(node).await.unwrap();
+    reviver.revive(node, true).await.unwrap();
     let third = until("process", || bench.run(node)).await;
     assert_ne!(third, second);
 
     bench.stop(node);
     assert_eq!(reviver.inspect(node).await, Evidence::Retired);
-    assert!(reviver.start(node).await.is_err(), "what was stopped on purpose stays down");
+    assert!(reviver.revive(node, false).await.is_err(), "what was stopped on purpose stays down");
     assert_eq!(bench.run(node), None);
 }
 
@@ -167,7 +166,7 @@ async fn a_revived_process_has_the_priority_with_which_its_peer_began() {
     let bench = Processes::new();
     let (reviver, usual) = (bench.reviver(), getpriority_process(None).unwrap());
     step_back();
-    reviver.start(bench.node()).await.unwrap();
+    reviver.revive(bench.node(), false).await.unwrap();
     let revived = Pid::from_raw(bench.node_dir().process().unwrap().pid);
     assert_eq!(getpriority_process(revived), Ok(usual));
 }
@@ -181,7 +180,7 @@ async fn a_process_is_judged_by_its_own_health() {
     assert_eq!(reviver.inspect(node).await, Evidence::Ill);
     let data = bench.node_dir().path().join("data");
     std::fs::create_dir(&data).unwrap();
-    let state = crate::storage::disk::NodeState::new(cortado_log::StateFiles::new(Arc::new(
+    let state = crate::storage::disk::NodeState(cortado_log::StateFiles::new(Arc::new(
         cortado_log::MemStorage::new(),
     )));
     let port = crate::telemetry::health::HealthPort::open(&data, state).unwrap();
@@ -195,14 +194,9 @@ async fn a_process_is_judged_by_its_own_health() {
     assert_eq!(reviver.inspect(node).await, Evidence::Healthy);
 }
 
-#[tokio::test]
-async fn none_does_nothing() {
-    let reviver: Arc<dyn Reviver> = Arc::new(NoReviver);
-    assert!(!reviver.is_able());
-    assert_eq!(reviver.inspect(id("node-1")).await, Evidence::Unknown);
-    assert!(reviver.start(id("node-1")).await.is_err());
-    assert!(reviver.restart(id("node-1")).await.is_err());
-    assert_eq!(reviver.ends().recv().await, None);
+#[test]
+fn none_is_no_reviver() {
+    assert!(named("none", Path::new("."), Path::new("")).unwrap().is_none());
 }
 
 #[test]

@@ -72,7 +72,7 @@ const TELLS_FOR: u64 = 120;
 /// The number of processes that the kernel has ended for lack of memory. Two counts show whether one
 /// was ended between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemoryKills {
+pub(crate) struct MemoryKills {
     /// The id of the machine's boot: the counts start again with each boot.
     boot: String,
     /// Seconds since the boot.
@@ -85,8 +85,7 @@ pub struct MemoryKills {
 
 impl MemoryKills {
     /// As of now.
-    #[must_use]
-    pub fn now() -> Self {
+    pub(crate) fn now() -> Self {
         Self::below(Path::new("/"))
     }
 
@@ -107,8 +106,7 @@ impl MemoryKills {
 
     /// Whether the kernel ended a process between `self` and `later`: one of the same group, or any
     /// one if the group has changed, as after the restart of a container.
-    #[must_use]
-    pub fn grew(&self, later: &Self) -> bool {
+    pub(crate) fn grew(&self, later: &Self) -> bool {
         match (self.group, later.group) {
             _ if self.boot != later.boot || self.up + TELLS_FOR < later.up => false,
             (Some((group, before)), Some((same, now))) if group == same => now > before,

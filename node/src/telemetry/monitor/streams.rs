@@ -11,8 +11,7 @@ use crate::system::clock::unix_ms;
 pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) {
     let StreamMetrics { name, job, status, dead, parts, close_latency, overdue, .. } = metrics;
     let name = if is_seen { name.clone() } else { job.to_string() };
-    let with =
-        |label: &'static str, value: &str| [("stream", name.clone()), (label, value.to_owned())];
+    let with = |label, value| [("stream", &*name), (label, value)];
     let events = &status.events;
     for (outcome, count) in [
         ("received", events.received),
@@ -31,15 +30,14 @@ pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) 
         sheet.set("stream_dead_letters", help, &with("reason", reason), *count);
     }
     for ((output, part), count) in parts.iter().filter(|_| is_seen) {
-        let [stream, output] = with("output", output);
-        let labels = [stream, output, ("part", part.clone())];
+        let labels = [("stream", &*name), ("output", output), ("part", part)];
         let help = "Events that count, by part of a roll-up's rows";
         sheet.set("stream_part_events", help, &labels, *count);
     }
     for (state, count) in [("open", status.open_windows), ("closed", status.closed_windows)] {
         sheet.set("stream_windows", "Windows of a stream", &with("state", state), count);
     }
-    let stream = [("stream", name.clone())];
+    let stream = [("stream", &*name)];
     sheet.count("stream_rows", "Rows of windows that were published", &stream, status.published);
     if let Some(watermark_ms) = status.watermark_ms.filter(|ms| *ms != i64::MAX) {
         let now = i64::try_from(unix_ms()).unwrap_or(i64::MAX);
@@ -59,7 +57,7 @@ pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) 
         sheet.set("stream_stalled_seconds", help, &with("cause", cause.name()), seconds);
     }
     let publishers = &status.publishers;
-    let count_if = |is: fn(&&PublisherStatus) -> bool| publishers.iter().filter(is).count() as u64;
+    let count_if = |is: fn(&&PublisherStatus) -> bool| publishers.iter().filter(is).count();
     for (state, count) in [
         ("open", count_if(|p| !p.ended && !p.idle)),
         // Of a publisher that sends, the missing batches are under way.
@@ -76,8 +74,7 @@ pub(super) fn stream(metrics: &StreamMetrics, is_seen: bool, sheet: &mut Sheet) 
             ("failed", webhook.failed),
             ("waiting", webhook.waiting),
         ] {
-            let [stream, outcome] = with("outcome", outcome);
-            let labels = [stream, ("output", output.clone()), outcome];
+            let labels = [("stream", &*name), ("output", &output), ("outcome", outcome)];
             sheet.set("stream_webhook_rows", "Rows for webhooks", &labels, count);
         }
     }

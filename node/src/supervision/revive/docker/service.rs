@@ -23,7 +23,7 @@ use super::messages::{Answer, Connection, Request};
 use crate::supervision::revive::reviver::ReviveError;
 
 /// Where the service listens by default.
-pub const SOCKET: &str = "/run/cortado/reviver.sock";
+pub(crate) const SOCKET: &str = "/run/cortado/reviver.sock";
 /// Most connections: each member listens for ends, and the supervisor inspects each. Further ones wait.
 const CONNECTIONS: usize = 2 * limits::MEMBERS;
 /// Time limit for a node to send its request.
@@ -31,7 +31,7 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 
 /// Command line of `cortado-node reviver`.
 #[derive(Clone, Debug, PartialEq, Eq, clap::Args)]
-pub struct Flags {
+pub(crate) struct Flags {
     /// Touch only containers whose label cortado.cluster has this value
     #[arg(long, value_name = "NAME")]
     cluster: String,
@@ -47,7 +47,7 @@ pub struct Flags {
 ///
 /// # Errors
 /// If the socket can't be made, or the system accepts no connection.
-pub fn run(flags: &Flags) -> anyhow::Result<()> {
+pub(crate) fn run(flags: &Flags) -> anyhow::Result<()> {
     let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let engine = Engine::new(&flags.engine, &flags.cluster, own_container(&mounts), Limits::USUAL);
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {

@@ -79,10 +79,10 @@ async fn a_node_of_the_cluster_is_inspected_started_and_killed() {
     let (service, engine) = Service::with_mock();
     let (reviver, node) = (service.reviver(), id("node-1"));
     assert_eq!(reviver.inspect(node).await, Evidence::Exited);
-    reviver.start(node).await.unwrap();
+    reviver.revive(node, false).await.unwrap();
     assert_eq!(reviver.inspect(node).await, Evidence::Healthy);
-    reviver.start(node).await.unwrap();
-    reviver.restart(node).await.unwrap();
+    reviver.revive(node, false).await.unwrap();
+    reviver.revive(node, true).await.unwrap();
     let expected = ["start", "kill", "start"].map(|verb| format!("POST /containers/one/{verb}"));
     assert_eq!(engine.changes(), expected);
 }
@@ -94,11 +94,12 @@ async fn no_other_container_is_inspected_or_touched() {
     let like_named = ["node-2", "node-3", "node-4", "node-5", "node-6", "node-", "node-10"];
     for name in like_named.into_iter().chain(["one", "database", "service", "..", "json"]) {
         assert_eq!(reviver.inspect(id(name)).await, Evidence::Unknown, "{name}");
-        for refused in [reviver.start(id(name)).await, reviver.restart(id(name)).await] {
+        for refused in [reviver.revive(id(name), false).await, reviver.revive(id(name), true).await]
+        {
             assert!(refused.unwrap_err().to_string().contains("no container"), "{name}");
         }
     }
-    let twins = reviver.start(id("node-7")).await.unwrap_err().to_string();
+    let twins = reviver.revive(id("node-7"), false).await.unwrap_err().to_string();
     assert!(twins.ends_with("all but one of twin-a, twin-b"), "{twins}");
     let mut requests = engine.requests();
     requests.sort();
@@ -110,8 +111,8 @@ async fn no_other_container_is_inspected_or_touched() {
 async fn a_service_of_no_project_touches_no_container_of_a_project() {
     let (other, engine) = Service::with_mock();
     let service = Service::of("shop", &other.engine());
-    assert!(service.reviver().start(id("node-3")).await.is_err());
-    service.reviver().start(id("node-4")).await.unwrap();
+    assert!(service.reviver().revive(id("node-3"), false).await.is_err());
+    service.reviver().revive(id("node-4"), false).await.unwrap();
     assert_eq!(engine.changes(), ["POST /containers/no-project/start"]);
 }
 
@@ -150,7 +151,7 @@ async fn a_node_learns_only_states_and_the_names_of_its_peers() {
     let ends = ["node-1", "node-7", "node-7", "node-8"].map(|n| format!("{{\"ended\":\"{n}\"}}\n"));
     assert_eq!(service.answer_to("{\"ends\":0}\n").await, format!("\"done\"\n{}", ends.concat()));
     assert_eq!(
-        service.reviver().start(id("node-8")).await.unwrap_err().to_string(),
+        service.reviver().revive(id("node-8"), false).await.unwrap_err().to_string(),
         "the container engine has failed; the log of `cortado-node reviver` says why"
     );
 }
@@ -162,10 +163,12 @@ async fn a_service_that_has_died_starts_again_and_is_found() {
     service.serving.shutdown().await;
     let mut ends = Arc::clone(&reviver).ends();
     assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-    assert!(reviver.start(node).await.unwrap_err().to_string().contains("start that service"));
+    assert!(
+        reviver.revive(node, false).await.unwrap_err().to_string().contains("start that service")
+    );
     service.start_in_project(Limits::USUAL);
     assert_eq!(ends.recv().await, Some(node));
-    reviver.start(node).await.unwrap();
+    reviver.revive(node, false).await.unwrap();
 }
 
 #[tokio::test]
@@ -197,7 +200,7 @@ async fn an_engine_that_hangs_is_no_evidence() {
         service.start_in_project(QUICK);
         let (reviver, node) = (service.reviver(), id("node-1"));
         assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-        for refused in [reviver.start(node).await, reviver.restart(node).await] {
+        for refused in [reviver.revive(node, false).await, reviver.revive(node, true).await] {
             assert!(refused.unwrap_err().to_string().contains("has not answered"));
         }
         engine.abort();
@@ -210,7 +213,7 @@ async fn an_engine_that_is_gone_is_no_evidence() {
     service.start_in_project(Limits::USUAL);
     let (reviver, node) = (service.reviver(), id("node-1"));
     assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-    assert!(reviver.start(node).await.unwrap_err().to_string().contains("engine's socket"));
+    assert!(reviver.revive(node, false).await.unwrap_err().to_string().contains("engine's socket"));
 }
 
 #[tokio::test]
@@ -219,5 +222,5 @@ async fn a_service_that_hangs_is_no_evidence() {
     let _silent = UnixListener::bind(service.socket()).unwrap();
     let (reviver, node) = (DockerReviver { limits: QUICK, ..service.reviver() }, id("node-1"));
     assert_eq!(reviver.inspect(node).await, Evidence::Unknown);
-    assert!(reviver.start(node).await.unwrap_err().to_string().contains("timed out"));
+    assert!(reviver.revive(node, false).await.unwrap_err().to_string().contains("timed out"));
 }
