@@ -17,14 +17,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::access::AccessRequest;
-use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientRequest, ClientResponse, ClusterView, ErrorKind, MemberState, MemberView,
 };
 use cortado_protocol::limits::BATCH_TARGET_BYTES;
 use cortado_protocol::rights::Caller;
-use cortado_protocol::topology::{PgAddrs, Tolerance, pg_addrs};
-use cortado_protocol::version::Versions;
 use cortado_protocol::{Edge, JobId, NodeId};
 use cortado_sdk::upload::{self, Link, Members};
 use cortado_sdk::{Causes, NoAnswer, Reply, Requests};
@@ -108,9 +105,6 @@ struct Known {
     last: Option<SocketAddr>,
 }
 
-/// What one node says about its cluster.
-type Overview = (ClusterView, Versions, Option<CatalogStatus>, PgAddrs, Option<Tolerance>);
-
 impl Cluster {
     /// Reads the profile. Nothing is sent yet.
     ///
@@ -166,46 +160,40 @@ impl Cluster {
     /// # Errors
     /// Like [`Cluster::request`].
     pub(crate) async fn view(&self) -> Result<ClusterView, Error> {
-        Ok(self.overview().await?.0)
-    }
-
-    /// Like [`Cluster::view`], with the versions that the same node knows, and the state of the catalog.
-    pub(crate) async fn overview(&self) -> Result<Overview, Error> {
-        let mut seen = match self.ask(ClientRequest::Cluster).await? {
-            (ClientResponse::Cluster(view), tail) => self.seen(view, &tail),
+        let mut view = match self.ask(ClientRequest::Cluster).await? {
+            (ClientResponse::Cluster(view), _) => self.seen(*view),
             _ => return Err(Error::unexpected()),
         };
-        if self.any_node && 2 * alive(&seen.0).count() <= seen.0.members.len() {
-            seen = self.widest_view(seen).await;
+        if self.any_node && 2 * alive(&view).count() <= view.members.len() {
+            view = self.widest_view(view).await;
         }
-        lock(&self.known).view = Some(seen.0.clone());
-        Ok(seen)
+        lock(&self.known).view = Some(view.clone());
+        Ok(view)
     }
 
     /// The view of a node that `view` shows as down, if it has more live members than `view`; later
     /// requests go to that node first.
-    async fn widest_view(&self, first: Overview) -> Overview {
-        let view = &first.0;
+    async fn widest_view(&self, view: ClusterView) -> ClusterView {
         let missed = view.members.iter().filter(|member| member.state == MemberState::Down);
         let asked = join_all(missed.map(|member| async {
             let addr = member.client_addr;
             match self.ask_node(addr, &ClientRequest::Cluster, HEAD_START).await {
-                Ok((ClientResponse::Cluster(view), tail)) => Some((addr, self.seen(view, &tail))),
+                Ok((ClientResponse::Cluster(view), _)) => Some((addr, self.seen(*view))),
                 _ => None,
             }
         }));
         let answers = asked.await.into_iter().flatten();
-        match answers.max_by_key(|(_, (other, ..))| alive(other).count()) {
-            Some((addr, other)) if alive(&other.0).count() > alive(view).count() => {
+        match answers.max_by_key(|(_, other)| alive(other).count()) {
+            Some((addr, other)) if alive(&other).count() > alive(&view).count() => {
                 lock(&self.known).last = Some(addr);
                 other
             }
-            _ => first,
+            _ => view,
         }
     }
 
-    /// The view, with the addresses at which clients reach the nodes, and the versions in its tail.
-    fn seen(&self, mut view: ClusterView, tail: &[u8]) -> Overview {
+    /// The view, with the addresses at which clients reach the nodes.
+    fn seen(&self, mut view: ClusterView) -> ClusterView {
         for member in &mut view.members {
             let published = self.published.get(&member.id);
             if let Some(&published) = published.filter(|addr| **addr != member.client_addr) {
@@ -213,13 +201,7 @@ impl Cluster {
                 member.client_addr = published;
             }
         }
-        (
-            view,
-            Versions::decode(tail),
-            CatalogStatus::decode(tail),
-            pg_addrs(tail),
-            Tolerance::decode(tail),
-        )
+        view
     }
 
     /// Learns the revocations of two nodes, since a revoked node does not report itself. Silent nodes delay this only
@@ -482,8 +464,8 @@ impl Requests for Cluster {
         self.patience
     }
 
-    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
-        Box::pin(async { self.overview().await.map(|(view, versions, ..)| (view, versions)) })
+    fn cluster_view(&self) -> Reply<'_, ClusterView> {
+        Box::pin(self.view())
     }
 
     fn unreachable(&self, reason: &str) -> cortado_sdk::Error {
@@ -499,7 +481,7 @@ impl Requests for Cluster {
 impl upload::Port for Cluster {
     fn recipients(&self) -> Reply<'_, Members> {
         Box::pin(async {
-            let (view, ..) = self.overview().await?;
+            let view = self.view().await?;
             let in_state = |state| {
                 let members = view.members.iter().filter(|member| member.state == state);
                 members.map(|member| member.id).collect()

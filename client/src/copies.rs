@@ -32,8 +32,8 @@ pub(crate) fn settings_in(all: &Table) -> Table {
 pub(crate) async fn await_rise(cluster: &Cluster) -> Option<ClusterView> {
     let began = tokio::time::Instant::now();
     loop {
-        let (view, .., tolerance) = cluster.overview().await.ok()?;
-        let rises = tolerance.is_some_and(|now| now.rises_to.is_some() && now.away.is_empty());
+        let view = cluster.view().await.ok()?;
+        let rises = view.tolerance.rises_to.is_some() && view.tolerance.away.is_empty();
         if !rises || began.elapsed() >= PATIENCE {
             return Some(view);
         }

@@ -114,7 +114,7 @@ pub async fn submit(
         slots: slots_for(&source.plan, slots),
         tables,
     };
-    status_after(cluster, ClientRequest::submit(rules, spec.clone())).await?;
+    status_after(cluster, ClientRequest::Submit(rules, spec.clone())).await?;
     Ok(spec)
 }
 

@@ -9,11 +9,9 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use cortado_engine::lend_stack;
-use cortado_protocol::catalog::CatalogStatus;
-use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_protocol::{JobId, NodeId};
-use cortado_sdk::Error;
+use cortado_sdk::{Error, Requests};
 use cortado_session::Session;
 use cortado_session::inside::{self, Inside, Node};
 use tokio::sync::oneshot;
@@ -92,7 +90,7 @@ impl Compactor {
 
     /// Returns whether a table was due.
     async fn look(&mut self, session: &mut Session) -> Result<bool, Error> {
-        let status = CatalogStatus::decode(&self.inside.ask(ClientRequest::Cluster).await?.1);
+        let status = self.inside.cluster_view().await?.catalog;
         let Some(status) = status.filter(|status| {
             status.leader == Some(self.me) && self.idle_at != Some(status.version)
         }) else {

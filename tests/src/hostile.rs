@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use cortado_protocol::Rules;
 use cortado_protocol::access::{AccessRequest, Token};
 use cortado_protocol::chaos::{Disturbance, Order};
 use cortado_protocol::client::{
@@ -271,7 +272,7 @@ fn request(victims: &Victims, rng: &mut StdRng) -> ClientRequest {
     let wait_ms = *[0, 1, 5_000, u32::MAX].choose(rng).unwrap_or(&0);
     match rng.random_range(0..26) {
         0 => ClientRequest::Cluster,
-        1 | 2 => ClientRequest::Submit(spec(job, rng)),
+        1 | 2 => ClientRequest::Submit(Rules::V1, spec(job, rng)),
         3 => ClientRequest::Spec(job),
         4 => ClientRequest::Coverage { job, table, from },
         5 => ClientRequest::EndTable { job, table, batches },
@@ -319,7 +320,7 @@ fn stream_request(rng: &mut StdRng) -> StreamRequest {
         0 => StreamRequest::Status,
         1 => {
             let file = SchemaFile { name: long(rng), text: long(rng) };
-            StreamRequest::PutSchemas { set: rng.random_range(0..3), files: vec![file] }
+            StreamRequest::PutSchemas(Rules::V1, rng.random_range(0..3), vec![file])
         }
         2 => StreamRequest::Open(Publisher {
             name: long(rng),

@@ -57,7 +57,7 @@ fn stuck_in_finish(
         let client = Arc::new(Client::from_folder(&cluster.dir()).unwrap());
         let source = PlanSource::load("coffee").unwrap();
         let files = dataset::scan(data.dir(), &source.plan).unwrap();
-        let slots = client.cluster_view().await.unwrap().0.slots;
+        let slots = client.cluster_view().await.unwrap().slots;
         let job = job_with_a_batch_at_the_last(&nodes, replicas, slots);
         let spec = Arc::new(submit(&client, job, &source, files).await.unwrap());
         // A table of which only some batches are sent is not declared.
@@ -170,7 +170,7 @@ fn a_client_that_waits_for_its_job_notices_that_the_node_it_asked_is_gone() {
     let client = Client::new(&target).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (answer, _) = runtime.block_on(async {
-        let asked = client.cluster_view().await.unwrap().0.answered_by;
+        let asked = client.cluster_view().await.unwrap().answered_by;
         cluster.pause(asked.as_str());
         let job = id.parse().unwrap();
         client.ask(ClientRequest::Status { job, wait_ms: 10_000 }).await.unwrap()

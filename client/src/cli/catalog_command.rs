@@ -38,7 +38,8 @@ pub(super) async fn recover(
     confirmed: bool,
     output: Output,
 ) -> Result<(), Error> {
-    let (view, _, before, ..) = cluster.overview().await?;
+    let view = cluster.view().await?;
+    let before = view.catalog.as_ref();
     let is_here = |node: &NodeId| {
         view.members.iter().any(|member| member.id == *node && member.state != MemberState::Down)
     };
@@ -56,7 +57,7 @@ pub(super) async fn recover(
     // A load is in the catalog before it is a job. In this order, a new one is never taken for unlisted.
     let mut unlisted = job::list::<ListedJob>(cluster).await?;
     let listed = listed_loads(cluster).await?;
-    let after = cluster.overview().await?.2;
+    let after = cluster.view().await?.catalog;
     let is_recovered =
         after.as_ref().zip(before).is_none_or(|(after, before)| after.epoch != before.epoch);
     unlisted.retain(|load| load.job.is_load() && !listed.contains(&load.job));

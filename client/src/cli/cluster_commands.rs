@@ -7,7 +7,6 @@ use cortado_protocol::client::{
     ClientRequest, ClientResponse, ClusterView, MemberState, MemberView, Overdue, RingView,
 };
 use cortado_protocol::topology::Zones;
-use cortado_protocol::version::Versions;
 use cortado_report::{Ring, StreamWork};
 use cortado_sdk::Requests;
 use cortado_sdk::views::workers;
@@ -19,16 +18,12 @@ use super::output::{Output, grouped, table, warn};
 use crate::{Cluster, Error, job};
 
 pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (view, versions, status, pg_addrs, tolerance) = cluster.overview().await?;
-    let zones = tolerance.as_ref().map(|tolerance| tolerance.zones.clone()).unwrap_or_default();
-    let catalog = catalog_command::line(status.as_ref());
-    let report = cortado_report::Cluster::new(&view, &versions)
-        .with_catalog(status)
-        .with_pg_addrs(&pg_addrs)
-        .with_tolerance(tolerance);
+    let view = cluster.view().await?;
+    let catalog = catalog_command::line(view.catalog.as_ref());
+    let report = cortado_report::Cluster::new(&view);
     output.show(&report, |report| {
         let tolerance = report.tolerance.as_ref().map(|it| format!("\nthe cluster {}", it.summary));
-        let (tolerance, zones) = (tolerance.unwrap_or_default(), zones_text(&zones));
+        let (tolerance, zones) = (tolerance.unwrap_or_default(), zones_text(&view.tolerance.zones));
         let supervisor = match &view.supervisor {
             Some((node, term)) => format!("{node} (term {term})"),
             None => "none, an election is on".into(),
@@ -41,7 +36,7 @@ pub(super) async fn nodes(cluster: &Cluster, output: Output) -> Result<(), Error
         let overdue = view.overdue.as_ref().map(overdue_text).unwrap_or_default();
         format!(
             "{}\n{}\ncluster {}, {} slots, fsync on {} of {}; seen by {}\nsupervisor: {supervisor}\n{catalog}{zones}{tolerance}{formed}{overdue}",
-            members_table(&view, Some(&versions)),
+            members_table(&view, true),
             reasons(&view),
             view.cluster,
             view.slots,
@@ -59,14 +54,14 @@ pub(super) async fn address(
     all: bool,
     output: Output,
 ) -> Result<(), Error> {
-    let (view, _, _, pg_addrs, _) = cluster.overview().await?;
+    let view = cluster.view().await?;
     let alive = view.members.iter().filter(|member| member.state == MemberState::Alive);
     if alive.clone().next().is_none() {
         return Err(Error::unreachable("no node is alive; `cortado nodes` says why"));
     }
     let addresses = alive.filter_map(|member| match port {
         Port::Http => member.http_addr,
-        Port::Postgres => *pg_addrs.get(&member.id)?,
+        Port::Postgres => view.pg_addrs.get(&member.id).copied(),
     });
     let wanted = if all { usize::MAX } else { 1 };
     let addresses: Vec<_> = addresses.take(wanted).map(|address| address.to_string()).collect();
@@ -105,8 +100,8 @@ pub(super) async fn risk_of_forgetting(
     cluster: &Cluster,
     node: NodeId,
 ) -> Result<Option<String>, Error> {
-    let (view, .., tolerance) = cluster.overview().await?;
-    if tolerance.is_some_and(|tolerance| tolerance.map.out().contains(&node)) {
+    let view = cluster.view().await?;
+    if view.tolerance.map.out().contains(&node) {
         return Ok(None);
     }
     let others = view.members.iter().filter(|member| member.id != node);
@@ -156,20 +151,21 @@ fn overdue_text(overdue: &Overdue) -> String {
     )
 }
 
-/// The members as a table, with their versions if these are given.
-pub(super) fn members_table(view: &ClusterView, versions: Option<&Versions>) -> String {
+/// The members as a table.
+pub(super) fn members_table(view: &ClusterView, has_versions: bool) -> String {
     let row = |member: &MemberView| {
         let is_looping = view.crash_looping.contains(&member.id);
         let state = if is_looping { "crash-looping" } else { member.state.name() };
         let jobs = member.jobs.map_or_else(String::new, |jobs| jobs.to_string());
         let mut row =
             vec![member.id.to_string(), state.into(), member.client_addr.to_string(), jobs];
-        row.extend(versions.and_then(|all| Some(all.of(member.id)?.program.clone())));
+        let terms = view.terms.get(&member.id).filter(|_| has_versions);
+        row.extend(terms.map(|terms| terms.program.clone()));
         row
     };
     let rows = view.members.iter().map(row).collect();
     let head = ["NODE", "STATE", "CLIENTS", "JOBS", "VERSION"];
-    table(if versions.is_some() { &head } else { &head[..4] }, &[3], rows)
+    table(if has_versions { &head } else { &head[..4] }, &[3], rows)
 }
 
 /// The reasons why members take no roles, one per line.

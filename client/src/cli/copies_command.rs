@@ -17,8 +17,7 @@ pub(super) async fn raise(cluster: &Cluster, copies: Copies, output: Output) -> 
 }
 
 pub(super) async fn accept_loss(cluster: &Cluster, output: Output) -> Result<(), Error> {
-    let (.., tolerance) = cluster.overview().await?;
-    let is_accepted = tolerance.is_some_and(|tolerance| tolerance.may_have_lost);
+    let is_accepted = cluster.view().await?.tolerance.may_have_lost;
     if is_accepted {
         cluster.demand(ClientRequest::Copies(CopiesRequest::AcceptLoss)).await?;
     }

@@ -169,7 +169,7 @@ async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), 
     if present >= newest {
         return Ok((present, None));
     }
-    change_stream(cluster, job, StreamRequest::put_schemas(newest, set + 1, files)).await?;
+    change_stream(cluster, job, StreamRequest::PutSchemas(newest, set + 1, files)).await?;
     Ok((newest, Some(set + 1)))
 }
 

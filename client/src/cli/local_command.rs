@@ -76,13 +76,10 @@ pub(super) async fn run(
 async fn show_up(report: &UpReport, output: Output) -> Result<(), Error> {
     let UpReport { folder, started, view, durability } = report;
     if !output.json {
-        output.line(&format!("{}\n\n{}", members_table(view, None), durability.sentence()))?;
+        output.line(&format!("{}\n\n{}", members_table(view, false), durability.sentence()))?;
         return tell_ways_in(report).await;
     }
-    let (_, versions, catalog, pg_addrs, tolerance) =
-        Cluster::from_folder(folder)?.overview().await?;
-    let cluster = cortado_report::Cluster::new(view, &versions).with_catalog(catalog);
-    let cluster = cluster.with_pg_addrs(&pg_addrs).with_tolerance(tolerance);
+    let cluster = cortado_report::Cluster::new(&Cluster::from_folder(folder)?.view().await?);
     output.pretty(
         &json!({ "dir": folder, "started": started, "cluster": cluster, "durability": durability }),
     )

@@ -6,7 +6,6 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use cortado_protocol::frame;
-use cortado_protocol::version::Versions;
 use cortado_transport::Register;
 
 use crate::Error;
@@ -35,7 +34,7 @@ impl Revocations {
 
     /// Bars the certificates in the tail of a node's view; returns whether any is new.
     pub(super) fn learn(&self, tail: &[u8]) -> bool {
-        let (_, mut new): (Versions, Vec<u64>) = frame::first_of_postcard(tail).unwrap_or_default();
+        let mut new: Vec<u64> = frame::from_postcard(tail).unwrap_or_default();
         new.retain(|fingerprint| !self.has(*fingerprint));
         if !new.is_empty() {
             self.add(&new);

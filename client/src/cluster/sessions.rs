@@ -20,7 +20,7 @@ impl Cluster {
         let mut is_known = tried.is_empty() && lock(&self.known).view.is_some();
         loop {
             if !std::mem::take(&mut is_known) {
-                self.overview().await?;
+                self.view().await?;
             }
             let mut candidates = self.candidates(&mut causes).await;
             candidates.sort_by_key(|addr| tried.iter().rposition(|earlier| earlier == addr));

@@ -206,7 +206,7 @@ pub(super) async fn start_and_await(
         let ran = !started.contains(&node.name());
         match cluster.ask_node(node.client_addr(), &ClientRequest::Cluster, ANSWER_TIME).await {
             Ok((ClientResponse::Cluster(view), _)) if sees_all(&view, &running) => {
-                views.insert(node.name(), view);
+                views.insert(node.name(), *view);
             }
             Ok((ClientResponse::Error(why), _)) if ran && why.kind != ErrorKind::Unavailable => {
                 return Err(refused(node, &why.message));

@@ -13,7 +13,6 @@ use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::frame::Channel;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::version::Versions;
 use cortado_sdk::{Error, Observer, Progress, Reply, Requests};
 use cortado_session::connection::{Connection, Nodes};
 use cortado_session::{Options, Port, Session, lock};
@@ -82,7 +81,7 @@ impl Requests for SessionPort {
         self.0.patience()
     }
 
-    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+    fn cluster_view(&self) -> Reply<'_, ClusterView> {
         self.0.cluster_view()
     }
 

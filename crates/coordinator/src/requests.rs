@@ -187,19 +187,10 @@ impl Streams {
             StreamRequest::Coverage { edge, from, whole: false } => {
                 now(ClientResponse::Coverage(facts.coverage((job, edge), from, None)))
             }
-            StreamRequest::PutSchemas { set, files } => {
-                once_planned(put(facts, out, job, (set, files), Rules::V1))
-            }
-            StreamRequest::PutSchemasUnder { rules, set, files } => {
+            StreamRequest::PutSchemas(rules, set, files) => {
                 once_planned(put(facts, out, job, (set, files), rules))
             }
-            StreamRequest::Open(publisher) if publisher.is_bulk() => {
-                return Err(ClientError::bad_input(format!(
-                    "a newer release has begun the input of publisher '{}': continue with that release, or use another name",
-                    publisher.name
-                )));
-            }
-            StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher) => {
+            StreamRequest::Open(publisher) => {
                 may_open(facts, job, &publisher, state)?;
                 changes::may_write(log, &publisher)?;
                 record(JobEntry::Publisher(publisher))
@@ -310,8 +301,9 @@ pub(super) fn rows(
 fn schemas(found: Option<(&u32, &Arc<StoredSet>)>) -> Result<Answer, ClientError> {
     let none = "the stream has no such schema set yet: `cortado events reload` puts one in force";
     let (set, stored) = found.ok_or_else(|| ClientError::not_found(none))?;
-    let response = StreamResponse::Schemas { set: *set, files: stored.files.clone() };
-    Ok(Answer::Now(Box::new(ClientResponse::Stream(response)), stored.rules.tail()))
+    let response =
+        StreamResponse::Schemas { set: *set, files: stored.files.clone(), rules: stored.rules };
+    Ok(now(ClientResponse::Stream(response)))
 }
 
 /// The entry that pardons the crashes of a stream.

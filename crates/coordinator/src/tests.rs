@@ -904,20 +904,6 @@ fn the_next_generation_waits_for_the_end_of_the_last_one_unless_it_follows_it_wi
 }
 
 #[test]
-fn a_program_that_cuts_small_batches_does_not_continue_a_bulk_publisher() {
-    let mut bench = Bench::of(cortado_stream::EVENTS, Vec::new(), vec![brief(0, 0)]);
-    let bulk = Publisher { name: "q".to_owned(), ..Publisher::default() }.bulk();
-    for (request, may) in
-        [(StreamRequest::Open(bulk.clone()), false), (StreamRequest::open(bulk), true)]
-    {
-        let origin = (bench.facts.config.node, 1);
-        let answer =
-            bench.streams.request(&bench.facts, &mut bench.out, origin, bench.job, request);
-        assert_eq!(matches!(answer, Answer::Record(_)), may);
-    }
-}
-
-#[test]
 fn readers_get_no_rounds_while_the_newest_checkpoint_is_unread() {
     let mut bench = Bench::new();
     let (job, edge) = (bench.job, Edge::output(bench.facts.config.node, 1));

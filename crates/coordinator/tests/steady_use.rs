@@ -146,7 +146,7 @@ fn submit(node: &mut Node, job: JobId, work: impl FnOnce(Query) -> Work) {
         slots: 4,
         tables: vec![TableFiles { name: prepared.plan.tables()[0].name.clone(), files }],
     };
-    node.order(ClientRequest::submit(Rules::NEWEST, spec));
+    node.order(ClientRequest::Submit(Rules::NEWEST, spec));
 }
 
 /// Sends that row, and lets the job end.

@@ -7,11 +7,8 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use cortado_protocol::PROTOCOL_VERSION;
-use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::rights::Caller;
-use cortado_protocol::topology::{Tolerance, pg_addrs};
-use cortado_protocol::version::Versions;
 use cortado_report::{Cluster, Event, Ring};
 use cortado_sdk::views::workers;
 use serde::{Deserialize, Serialize};
@@ -33,12 +30,7 @@ const LONGEST_WAIT: u8 = 5;
 pub(crate) async fn nodes(visit: Visit) -> Result<Response, Refused> {
     let ask = |site: Arc<Site>, _| async move {
         match site.ask(ClientRequest::Cluster).await? {
-            (ClientResponse::Cluster(view), tail) => {
-                let cluster = Cluster::new(&view, &Versions::decode(&tail))
-                    .with_tolerance(Tolerance::decode(&tail))
-                    .with_pg_addrs(&pg_addrs(&tail));
-                Ok(Answer::json(&cluster.with_catalog(CatalogStatus::decode(&tail))))
-            }
+            (ClientResponse::Cluster(view), _) => Ok(Answer::json(&Cluster::new(&view))),
             (other, _) => Err(Refused::unexpected(&other)),
         }
     };

@@ -86,7 +86,7 @@ async fn status(inside: &Inside, request: ClientRequest) -> Result<JobStatus, Re
 
 pub(crate) async fn spec(site: &Site, job: JobId) -> Result<(JobSpec, Rules), Refused> {
     match site.ask(ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
+        (ClientResponse::Spec(spec, rules), _) => Ok((spec, rules)),
         (other, _) => Err(Refused::unexpected(&other)),
     }
 }

@@ -18,8 +18,7 @@ pub use self::object::{CHANGES, RIGHTS, SNAPSHOT_PREFIX};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};
 use crate::outbox::OutboxStatus;
-use crate::version::Versions;
-use crate::{JobId, NodeId, frame};
+use crate::{JobId, NodeId};
 
 /// A request that any node answers from its own copy of the catalog, once the leader has confirmed that copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,13 +105,4 @@ pub struct CatalogStatus {
     pub lag: u64,
     /// Why statements wait, and what to do.
     pub problem: Option<String>,
-}
-
-impl CatalogStatus {
-    /// Reads the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster); `None` unless the catalog
-    /// is in force.
-    #[must_use]
-    pub fn decode(tail: &[u8]) -> Option<Self> {
-        frame::first_of_postcard::<(Versions, Vec<u64>, _)>(tail).ok()?.2
-    }
 }

@@ -1,10 +1,10 @@
 //! Messages between clients and nodes. Each request is a bidirectional stream: one frame with a
 //! [`ClientRequest`] and the client's version ([`request_tail`]), answered by one frame with a
 //! [`ClientResponse`]. [`ClientRequest::Upload`]
-
 //! turns its stream into an upload: frames of [`BatchHeader`](crate::job::BatchHeader) with the
 //! payload as tail, answered in any order by frames of [`BatchReply`].
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -13,14 +13,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{AccessRequest, Token};
 use crate::backup::{EntryRequest, Heritage};
-use crate::catalog::{CatalogRequest, Fate, Listing, Verdict};
+use crate::catalog::{CatalogRequest, CatalogStatus, Fate, Listing, Verdict};
 use crate::chaos;
 use crate::event::Event;
 use crate::job::{JobSpec, JobStatus, ListedJob};
 use crate::kept::KeptResult;
 use crate::part::BlockRequest;
 use crate::stream::{StreamRequest, StreamResponse};
-use crate::version::request_tail;
+use crate::topology::Tolerance;
+use crate::version::{Terms, request_tail};
 use crate::{Coverage, JobId, NodeId, Rules, Slot, frame};
 
 /// How long a client waits for an answer, beyond the wait that it asks for. Nodes give up earlier,
@@ -32,11 +33,10 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 pub enum ClientRequest {
     /// Asks for the members. Answered by [`ClientResponse::Cluster`].
     Cluster,
-    /// Submits a stream, or a job with [`Rules::V1`]. Answered by [`ClientResponse::Status`] once it is
-    /// durable.
-    Submit(JobSpec),
-    /// Asks for the specification of a job. Answered by [`ClientResponse::Spec`], with the rules that it was
-    /// submitted with as tail ([`Rules::of_tail`]). Only who may change a stream sees the secrets in its plan.
+    /// Submits a job or a stream under some rules. Answered by [`ClientResponse::Status`] once it is durable.
+    Submit(Rules, JobSpec),
+    /// Asks for the specification of a job. Answered by [`ClientResponse::Spec`]. Only who may change a stream sees the
+    /// secrets in its plan.
     Spec(JobId),
     /// Asks which batches of a table have arrived. Answered by [`ClientResponse::Coverage`].
     Coverage {
@@ -122,8 +122,6 @@ pub enum ClientRequest {
         /// Only jobs with a larger id.
         after: Option<JobId>,
     },
-    /// Like [`ClientRequest::Submit`], for a job with other rules.
-    SubmitUnder(Rules, JobSpec),
     /// Asks for the rules of a job, or of a stream's newest schema set. Answered by
     /// [`ClientResponse::Rules`].
     Rules(JobId),
@@ -151,12 +149,6 @@ pub enum ClientRequest {
 }
 
 impl ClientRequest {
-    /// The request that submits a job, in the oldest form that can name its rules.
-    #[must_use]
-    pub fn submit(rules: Rules, spec: JobSpec) -> Self {
-        if rules == Rules::V1 { Self::Submit(spec) } else { Self::SubmitUnder(rules, spec) }
-    }
-
     /// The request's frame, which also says which versions this program speaks.
     #[must_use]
     pub fn encode(&self) -> Bytes {
@@ -167,9 +159,7 @@ impl ClientRequest {
     #[must_use]
     pub fn job(&self) -> Option<JobId> {
         match self {
-            Self::Submit(spec) | Self::SubmitUnder(_, spec) | Self::Restore(_, spec, _) => {
-                Some(spec.job)
-            }
+            Self::Submit(_, spec) | Self::Restore(_, spec, _) => Some(spec.job),
             Self::Spec(job)
             | Self::Rules(job)
             | Self::Profile(job)
@@ -206,12 +196,12 @@ impl ClientRequest {
 /// A node's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientResponse {
-    /// To [`ClientRequest::Cluster`]; [`crate::version::Versions`] are the frame's tail.
-    Cluster(ClusterView),
+    /// To [`ClientRequest::Cluster`]. The tail has the hashes of the certificates that open nothing.
+    Cluster(Box<ClusterView>),
     /// The state of the job.
     Status(JobStatus),
-    /// To [`ClientRequest::Spec`].
-    Spec(JobSpec),
+    /// To [`ClientRequest::Spec`], with the rules that the job was submitted with.
+    Spec(JobSpec, Rules),
     /// To [`ClientRequest::Coverage`]: the first [`crate::limits::BATCHES_PER_ANSWER`] batches from
     /// the requested number on.
     Coverage(TableCoverage),
@@ -428,7 +418,7 @@ pub struct Reject {
 /// The members as one node sees them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterView {
-    /// The answering node.
+    /// The name of the cluster.
     pub cluster: String,
     /// The node that answers.
     pub answered_by: NodeId,
@@ -450,6 +440,14 @@ pub struct ClusterView {
     pub crash_looping: Vec<NodeId>,
     /// Jobs that stay only because too many members are away.
     pub overdue: Option<Overdue>,
+    /// The terms of the members that the node has heard.
+    pub terms: BTreeMap<NodeId, Terms>,
+    /// Where PostgreSQL clients reach the members that have such a port.
+    pub pg_addrs: BTreeMap<NodeId, SocketAddr>,
+    /// The catalog, once it is in force.
+    pub catalog: Option<CatalogStatus>,
+    /// The failures that the cluster can take.
+    pub tolerance: Tolerance,
 }
 
 /// Jobs whose time to live is over, while too many members are away to decide about them.

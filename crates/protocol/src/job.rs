@@ -571,7 +571,6 @@ pub struct StageStatus {
 
 /// The state of a job, with its progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "EncodedStatus")]
 pub struct JobStatus {
     /// The job.
     pub job: JobId,
@@ -583,9 +582,6 @@ pub struct JobStatus {
     pub state: JobState,
     /// Its present coordinator.
     pub coordinator: NodeId,
-    /// The same as `coordinator`, under its earlier name. It is not encoded.
-    #[serde(skip_serializing)]
-    pub home: NodeId,
     /// The tables.
     pub tables: Vec<TableStatus>,
     /// The stages, once finishing has begun.
@@ -594,37 +590,6 @@ pub struct JobStatus {
     pub waits_for: Option<String>,
     /// The manifest, once there is one.
     pub manifest: Option<Manifest>,
-}
-
-/// The fields of a [`JobStatus`] that are encoded, in their order.
-#[derive(Deserialize)]
-struct EncodedStatus {
-    job: JobId,
-    owner: String,
-    plan: String,
-    state: JobState,
-    coordinator: NodeId,
-    tables: Vec<TableStatus>,
-    stages: Vec<StageStatus>,
-    waits_for: Option<String>,
-    manifest: Option<Manifest>,
-}
-
-impl From<EncodedStatus> for JobStatus {
-    fn from(encoded: EncodedStatus) -> Self {
-        Self {
-            job: encoded.job,
-            owner: encoded.owner,
-            plan: encoded.plan,
-            state: encoded.state,
-            coordinator: encoded.coordinator,
-            home: encoded.coordinator,
-            tables: encoded.tables,
-            stages: encoded.stages,
-            waits_for: encoded.waits_for,
-            manifest: encoded.manifest,
-        }
-    }
 }
 
 /// The state of a job without its progress: a small part of a [`JobStatus`], for lists of many jobs.
@@ -647,19 +612,6 @@ pub struct ListedJob {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_earlier_name_of_the_coordinator_is_not_encoded() {
-        let (job, coordinator) = (JobId(7), "node-2".parse::<NodeId>().unwrap());
-        let (tables, stages) = (vec![TableStatus::default()], vec![StageStatus::default()]);
-        let (waits_for, manifest) = (Some("a disk"), None::<Manifest>);
-        let fields =
-            (job, "me", "plan", JobState::Done, coordinator, tables, stages, waits_for, manifest);
-        let bytes = postcard::to_vec(&fields).unwrap();
-        let status: JobStatus = postcard::from_bytes(&bytes).unwrap();
-        assert_eq!((status.coordinator, status.home), (coordinator, coordinator));
-        assert_eq!(postcard::to_vec(&status).unwrap(), bytes);
-    }
 
     #[test]
     fn headers_of_many_files_are_written_once() {

@@ -86,6 +86,13 @@ impl JobId {
         PartId::of(self).map(|id| id.kind)
     }
 
+    /// Whether the load with this id creates its table.
+    #[must_use]
+    pub fn creates_table(self) -> bool {
+        LoadId::of(self)
+            .map_or_else(|| PartId::of(self).is_some_and(|id| id.creates), LoadId::is_head)
+    }
+
     /// Whether it is the id of a part that is no job.
     #[must_use]
     pub fn is_written(self) -> bool {

@@ -674,13 +674,6 @@ impl NotStored {
 /// The work of an owner on its complete slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
-    /// Not sent: it belongs to releases without terms, which can't join.
-    Fold,
-    /// Not sent, for the same reason.
-    Lookup {
-        /// The table's index in the plan.
-        table: u16,
-    },
     /// Fold some windows of a stream; the tail contains the windows, and the batches with events in
     /// them.
     Windows,
@@ -703,8 +696,8 @@ pub enum Work {
 /// Whether a job's batches are accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Admission {
-    /// Yes, and all of them are mapped by [`Rules::V1`].
-    Running,
+    /// Yes, and they are mapped by these rules.
+    Running(Rules),
     /// Not yet.
     Queued {
         /// Place in the queue.
@@ -714,8 +707,6 @@ pub enum Admission {
     Ended(ClientError),
     /// The coordinator does not know the job.
     Unknown,
-    /// Yes, and they are mapped by these rules.
-    RunningUnder(Rules),
     /// The answer to [`StreamNeeds`]. The tail has only the schema sets that it lists.
     Stream(StreamAdmission),
 }

@@ -158,12 +158,12 @@ impl ClientRequest {
             }
             Self::Jobs { .. } | Self::JobStates { .. } => Right::Any,
             // Such a query changes nothing. Its coordinator checks whose it is.
-            Self::SubmitUnder(..) | Self::Cancel(_)
+            Self::Submit(..) | Self::Cancel(_)
                 if self.job().is_some_and(crate::JobId::keeps_nothing) =>
             {
                 Right::Look
             }
-            Self::Submit(_) | Self::SubmitUnder(..) => Right::Submit,
+            Self::Submit(..) => Right::Submit,
             Self::Spec(_)
             | Self::Rules(_)
             | Self::Profile(_)
@@ -227,16 +227,13 @@ impl ClientRequest {
                     | ViewRequest::SnapshotForKeys { .. }
                     | ViewRequest::Shards(_)
                     | ViewRequest::Workers
-                    | ViewRequest::Page(_)
-                    | ViewRequest::PageOfColumns(..),
+                    | ViewRequest::Page { is_filtered: true, .. },
                 )
                 | StreamRequest::Parts
                 | StreamRequest::Part(..)
                 | StreamRequest::Latest { .. } => Right::Look,
-                StreamRequest::PutSchemas { .. }
-                | StreamRequest::PutSchemasUnder { .. }
+                StreamRequest::PutSchemas(..)
                 | StreamRequest::Open(_)
-                | StreamRequest::OpenBulk(_)
                 | StreamRequest::Stop
                 | StreamRequest::Resume
                 | StreamRequest::View(
@@ -245,8 +242,7 @@ impl ClientRequest {
                     | ViewRequest::Alter(..)
                     | ViewRequest::Replace(..)
                     | ViewRequest::Acknowledge(_)
-                    | ViewRequest::UnfilteredPage(_)
-                    | ViewRequest::UnfilteredPageOfColumns(..),
+                    | ViewRequest::Page { is_filtered: false, .. },
                 )
                 | StreamRequest::Vacuum(_)
                 | StreamRequest::Rename(_)

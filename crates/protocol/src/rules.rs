@@ -7,10 +7,7 @@
 
 use std::fmt;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-
-use crate::frame;
 
 /// A version of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,8 +17,7 @@ impl Rules {
     /// The rules of jobs that were migrated from log format 1: they accept fewer spellings of numbers and
     /// times than [`Rules::V1`], and have other words for a value that can't be computed. No new job gets them.
     pub const V0: Self = Self(0);
-    /// Reasons for rejected rows and dead letters are stored as sentences. Messages and records that name no
-    /// rules mean these.
+    /// Reasons for rejected rows and dead letters are stored as sentences. Records that name no rules mean these.
     pub const V1: Self = Self(1);
     /// Reasons are stored as codes with arguments. Events may have any form of id and time that their plan
     /// names, and any value in a field that it counts by. Files are read with [`Rules::checks_files`], sent with
@@ -58,18 +54,6 @@ impl Rules {
     #[must_use]
     pub const fn reads_arrays(self) -> bool {
         self.0 >= Self::V3.0
-    }
-
-    /// The tail of an answer that names these rules.
-    #[must_use]
-    pub fn tail(self) -> Bytes {
-        frame::to_postcard(&self)
-    }
-
-    /// The rules that the tail of an answer names.
-    #[must_use]
-    pub fn of_tail(tail: &[u8]) -> Self {
-        frame::first_of_postcard(tail).unwrap_or(Self::V1)
     }
 
     /// Whether files are read as docs/reference/formats.md says. Older rules take quotes as they come, count every line that

@@ -133,17 +133,12 @@ pub struct SchemaFile {
 pub enum StreamRequest {
     /// Asks for the status of the stream. Answered by [`StreamResponse::Status`], with [`StreamStatus::tail`].
     Status,
-    /// Puts a schema set with [`Rules::V1`] in force. Answered by the job's status once it is durable.
-    PutSchemas {
-        /// Its number: one more than the newest one's.
-        set: u32,
-        /// Its files.
-        files: Vec<SchemaFile>,
-    },
+    /// Puts a schema set in force: the rules of the batches that name it, its number, which is one more than the newest
+    /// one's, and its files. Answered by the job's status once it is durable.
+    PutSchemas(Rules, u32, Vec<SchemaFile>),
     /// Opens the edge of a publisher. Answered by the job's status once it is durable.
     Open(Publisher),
-    /// Asks for the newest schema set. Answered by [`StreamResponse::Schemas`], with the set's rules as tail
-    /// ([`Rules::of_tail`]).
+    /// Asks for the newest schema set. Answered by [`StreamResponse::Schemas`].
     Schemas,
     /// Ends the stream once all publishers have ended. Answered by the job's status once that is
     /// durable.
@@ -195,15 +190,6 @@ pub enum StreamRequest {
         /// The number of newest windows whose rows are wanted.
         windows: u16,
     },
-    /// Like [`StreamRequest::PutSchemas`], with other rules.
-    PutSchemasUnder {
-        /// The rules of the batches that name the set.
-        rules: Rules,
-        /// Its number: one more than the newest one's.
-        set: u32,
-        /// Its files.
-        files: Vec<SchemaFile>,
-    },
     /// Like [`StreamRequest::Schemas`], for the set with this number.
     SchemaSet(u32),
     /// Lets a suspended or disputed stream go on, or the webhooks of a restored one. Answered by the job's status once that is durable.
@@ -223,29 +209,9 @@ pub enum StreamRequest {
     Image,
     /// A request of a transaction.
     Outbox(OutboxRequest),
-    /// Like [`StreamRequest::Open`], for a [bulk](Publisher::is_bulk) publisher. So a program that would cut the source at other
-    /// places can't continue it.
-    OpenBulk(Publisher),
     /// Asks for the secret that signs the requests to this output's webhook, if that names none. Answered by
     /// [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with the secret as tail.
     WebhookSecret(String),
-}
-
-impl StreamRequest {
-    /// The request that opens a publisher.
-    #[must_use]
-    pub fn open(publisher: Publisher) -> Self {
-        if publisher.is_bulk() { Self::OpenBulk(publisher) } else { Self::Open(publisher) }
-    }
-
-    /// The request that puts a schema set in force, in the oldest form that can name its rules.
-    #[must_use]
-    pub fn put_schemas(rules: Rules, set: u32, files: Vec<SchemaFile>) -> Self {
-        match rules {
-            Rules::V1 => Self::PutSchemas { set, files },
-            _ => Self::PutSchemasUnder { rules, set, files },
-        }
-    }
 }
 
 /// A node's answer about a stream.
@@ -259,6 +225,8 @@ pub enum StreamResponse {
         set: u32,
         /// Its files.
         files: Vec<SchemaFile>,
+        /// The rules of the batches that name it.
+        rules: Rules,
     },
     /// To [`StreamRequest::Rows`].
     Rows {
@@ -531,28 +499,18 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// Stands for no [`Stall`] in the tail of a status. No cause has this number, so every reader finds none.
-const NO_STALL: u8 = 0x7f;
-
 impl StreamStatus {
-    /// The tail of the answer with this status: the fields that its released encoding lacks.
+    /// The tail of the answer with this status: the fields that the log does not keep.
     #[must_use]
     pub fn tail(&self) -> Bytes {
-        match (&self.stall, &self.lateness) {
-            (stall, None) => stall.as_ref().map(frame::to_postcard).unwrap_or_default(),
-            (Some(stall), Some(lateness)) => frame::to_postcard(&(stall, lateness)),
-            (None, Some(lateness)) => frame::to_postcard(&(NO_STALL, lateness)),
-        }
+        frame::to_postcard(&(&self.stall, &self.lateness))
     }
 
     /// The status with the fields in the tail of its answer.
     #[must_use]
     pub fn with_tail(self, tail: &[u8]) -> Self {
-        let (stall, rest) = match postcard::take_from_bytes(tail) {
-            Ok((stall, rest)) => (Some(stall), rest),
-            Err(_) => (None, tail.strip_prefix(&[NO_STALL]).unwrap_or_default()),
-        };
-        Self { stall, lateness: frame::first_of_postcard(rest).ok(), ..self }
+        let (stall, lateness) = frame::from_postcard(tail).unwrap_or_default();
+        Self { stall, lateness, ..self }
     }
 }
 

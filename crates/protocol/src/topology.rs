@@ -11,14 +11,11 @@ mod encoding;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::CatalogStatus;
 pub use crate::copies::{Copies, CopiesRequest};
-use crate::version::Versions;
-use crate::{NodeId, SlotSet, frame};
+use crate::{NodeId, SlotSet};
 
 /// The name of some nodes that may fail together. It has the letters of a label's value in Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -235,29 +232,6 @@ pub struct Tolerance {
     pub lacks_room: bool,
     /// Whether lost disks may have had the last copies of some events, and no admin has accepted that.
     pub may_have_lost: bool,
-}
-
-impl Tolerance {
-    /// Reads the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster); `None` if it has none.
-    #[must_use]
-    pub fn decode(tail: &[u8]) -> Option<Self> {
-        Some(
-            frame::first_of_postcard::<(Versions, Vec<u64>, Option<CatalogStatus>, _)>(tail)
-                .ok()?
-                .3,
-        )
-    }
-}
-
-/// Where PostgreSQL clients reach each member.
-pub type PgAddrs = BTreeMap<NodeId, Option<SocketAddr>>;
-
-/// Reads them from the tail of [`ClientResponse::Cluster`](crate::client::ClientResponse::Cluster).
-#[must_use]
-pub fn pg_addrs(tail: &[u8]) -> PgAddrs {
-    frame::first_of_postcard::<(Versions, Vec<u64>, Option<CatalogStatus>, Tolerance, _)>(tail)
-        .map(|fields| fields.4)
-        .unwrap_or_default()
 }
 
 #[cfg(test)]

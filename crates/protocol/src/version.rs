@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::copies::Copies;
-use crate::{NodeId, frame};
+use crate::frame;
 
 /// The version of the protocol that this program speaks. Each release has its own.
 pub const PROTOCOL_VERSION: u32 = 26;
@@ -43,28 +43,6 @@ pub struct Terms {
     pub program: String,
     /// The copies that the cluster has first kept, by its configuration.
     pub copies: Copies,
-}
-
-/// The programs in a cluster as one node knows them: the tail of
-/// [`crate::client::ClientResponse::Cluster`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Versions {
-    /// The terms of the members that the node has heard, ordered by name.
-    pub members: Vec<(NodeId, Terms)>,
-}
-
-impl Versions {
-    /// Reads the tail of a response.
-    #[must_use]
-    pub fn decode(tail: &[u8]) -> Self {
-        frame::first_of_postcard(tail).unwrap_or_default()
-    }
-
-    /// The terms of a member, if it was heard.
-    #[must_use]
-    pub fn of(&self, node: NodeId) -> Option<&Terms> {
-        self.members.iter().find(|(member, _)| *member == node).map(|(_, terms)| terms)
-    }
 }
 
 #[cfg(test)]

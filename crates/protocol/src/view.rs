@@ -113,7 +113,15 @@ pub enum ViewRequest {
         times: Range<i64>,
     },
     /// Answered by [`ViewResponse::Page`] or [`ViewResponse::Expired`].
-    Page(PageRequest),
+    Page {
+        /// Its rows.
+        page: PageRequest,
+        /// Whether it lacks the rows that `HAVING` hides.
+        is_filtered: bool,
+        /// The places of the columns to compute; `None` stands for all. The others may be null, and their expressions
+        /// can't fail.
+        columns: Option<BTreeSet<usize>>,
+    },
     /// Answered by [`ViewResponse::Options`].
     Options(ViewId),
     /// Changes the options of a view, except its name. Answered by the job's status once that is durable.
@@ -121,8 +129,6 @@ pub enum ViewRequest {
     /// Replaces a view by one with this definition, or with its own if that is empty. The first and the last answer are the
     /// job's status. In between they are [`ViewResponse::Filling`].
     Replace(Succession, ViewOptions, Bytes),
-    /// Like [`ViewRequest::Page`], with the rows that `HAVING` hides.
-    UnfilteredPage(PageRequest),
     /// Asks which id a view has now, after all its replacements. Answered by [`ViewResponse::Current`].
     Current(ViewId),
     /// Answered by [`ViewResponse::Gaps`]. A stream without columns answers it, too.
@@ -130,11 +136,6 @@ pub enum ViewRequest {
     /// Ends the warnings of some gaps. Answered by the job's status once that is durable, or by a conflict if the stream
     /// does not have them.
     Acknowledge(Acknowledgement),
-    /// Like [`ViewRequest::Page`], but only the columns with these places are computed. The others may be null, and
-    /// their expressions can't fail.
-    PageOfColumns(PageRequest, BTreeSet<usize>),
-    /// The same for [`ViewRequest::UnfilteredPage`].
-    UnfilteredPageOfColumns(PageRequest, BTreeSet<usize>),
     /// Like [`ViewRequest::Snapshot`] without events, for look-ups by key. It does not wait for rows that are being counted
     /// again, and a page with such a row is [`ViewResponse::Expired`].
     SnapshotForKeys {
@@ -156,11 +157,7 @@ impl ViewRequest {
     #[must_use]
     pub const fn page(&self) -> Option<&PageRequest> {
         match self {
-            Self::Page(page)
-            | Self::UnfilteredPage(page)
-            | Self::Shards(page)
-            | Self::PageOfColumns(page, _)
-            | Self::UnfilteredPageOfColumns(page, _) => Some(page),
+            Self::Page { page, .. } | Self::Shards(page) => Some(page),
             _ => None,
         }
     }

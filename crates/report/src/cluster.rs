@@ -3,7 +3,6 @@
 use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::client::{ClusterView, MemberView, RingView};
 use cortado_protocol::job::ListedJob;
-use cortado_protocol::version::Versions;
 use cortado_protocol::view::Worker;
 use cortado_protocol::{PROTOCOL_VERSION, topology};
 use serde::Serialize;
@@ -269,9 +268,10 @@ fn names<'n>(nodes: impl IntoIterator<Item = &'n cortado_protocol::NodeId>) -> V
 }
 
 impl Cluster {
-    /// The members in a view, with the versions that came with it.
+    /// The members in a view.
     #[must_use]
-    pub fn new(view: &ClusterView, versions: &Versions) -> Self {
+    pub fn new(view: &ClusterView) -> Self {
+        let members = Vec::from_iter(view.members.iter().map(|member| Member::new(member, view)));
         let supervisor = view.supervisor.as_ref();
         Self {
             cluster: view.cluster.clone(),
@@ -282,7 +282,8 @@ impl Cluster {
             protocol: PROTOCOL_VERSION,
             expected_nodes: view.expected_nodes,
             formed: view.formed,
-            members: view.members.iter().map(|member| Member::new(member, versions)).collect(),
+            tolerance: Some(Tolerance::new(&view.tolerance, &members)),
+            members,
             supervisor: supervisor
                 .map(|(node, term)| Supervisor { node: node.to_string(), term: *term }),
             crash_looping: names(&view.crash_looping),
@@ -290,45 +291,13 @@ impl Cluster {
                 .overdue
                 .as_ref()
                 .map(|overdue| Overdue { jobs: overdue.jobs, away: names(&overdue.away) }),
-            catalog: None,
-            tolerance: None,
+            catalog: view.catalog.clone().map(Catalog::from),
         }
-    }
-
-    /// The same with the zones, and the failures that it can take.
-    #[must_use]
-    pub fn with_tolerance(mut self, tolerance: Option<topology::Tolerance>) -> Self {
-        let Some(tolerance) = tolerance else { return self };
-        for member in &mut self.members {
-            let zone = member.id.parse().ok().and_then(|node| tolerance.zones.get(&node));
-            member.zone = zone.map(ToString::to_string);
-        }
-        Self { tolerance: Some(Tolerance::new(&tolerance, &self.members)), ..self }
-    }
-
-    /// The same with the addresses for PostgreSQL clients.
-    #[must_use]
-    pub fn with_pg_addrs(mut self, all: &topology::PgAddrs) -> Self {
-        for member in &mut self.members {
-            member.pg_addr = member
-                .id
-                .parse()
-                .ok()
-                .and_then(|node| *all.get(&node)?)
-                .map(|addr| addr.to_string());
-        }
-        self
-    }
-
-    /// The same with the state of the catalog.
-    #[must_use]
-    pub fn with_catalog(self, catalog: Option<CatalogStatus>) -> Self {
-        Self { catalog: catalog.map(Catalog::from), ..self }
     }
 }
 
 impl Member {
-    fn new(view: &MemberView, versions: &Versions) -> Self {
+    fn new(view: &MemberView, cluster: &ClusterView) -> Self {
         Self {
             id: view.id.to_string(),
             state: view.state.name(),
@@ -337,9 +306,9 @@ impl Member {
             generation: view.generation,
             jobs: view.jobs,
             reason: view.reason.clone(),
-            zone: None,
-            pg_addr: None,
-            terms: versions.of(view.id).map(|terms| Terms {
+            zone: cluster.tolerance.zones.get(&view.id).map(ToString::to_string),
+            pg_addr: cluster.pg_addrs.get(&view.id).map(ToString::to_string),
+            terms: cluster.terms.get(&view.id).map(|terms| Terms {
                 version: terms.program.clone(),
                 replicas: terms.copies.replicas,
                 min_copies: terms.copies.min_copies,

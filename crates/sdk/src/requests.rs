@@ -13,7 +13,6 @@ use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::{JobRow, Listing};
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
-use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, Rules};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
@@ -51,11 +50,11 @@ pub trait Requests: Send + Sync {
     /// How long the caller waits for a cluster that makes no progress.
     fn patience(&self) -> Duration;
 
-    /// The members as one node sees them, and the versions that it knows.
-    fn cluster_view(&self) -> Reply<'_, (ClusterView, Versions)> {
+    /// The members as one node sees them.
+    fn cluster_view(&self) -> Reply<'_, ClusterView> {
         Box::pin(async {
             match self.ask(ClientRequest::Cluster).await? {
-                (ClientResponse::Cluster(view), tail) => Ok((view, Versions::decode(&tail))),
+                (ClientResponse::Cluster(view), _) => Ok(*view),
                 _ => Err(Error::unexpected()),
             }
         })
@@ -69,7 +68,7 @@ pub trait Requests: Send + Sync {
         Box::pin(async {
             let began = Instant::now();
             loop {
-                let (view, _) = self.cluster_view().await?;
+                let view = self.cluster_view().await?;
                 if view.formed {
                     return Ok((view, Rules::NEWEST));
                 }
@@ -206,7 +205,7 @@ pub async fn spec(cluster: &dyn Requests, job: JobId) -> Result<JobSpec, Error> 
 /// The specification of a job, and the rules under which it was submitted.
 pub async fn spec_and_rules(cluster: &dyn Requests, job: JobId) -> Result<(JobSpec, Rules), Error> {
     match cluster.ask(ClientRequest::Spec(job)).await? {
-        (ClientResponse::Spec(spec), tail) => Ok((spec, Rules::of_tail(&tail))),
+        (ClientResponse::Spec(spec, rules), _) => Ok((spec, rules)),
         _ => Err(Error::unexpected()),
     }
 }

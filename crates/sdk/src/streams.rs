@@ -90,7 +90,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     let is_rival = |other: &ListedJob| {
         other.state == JobState::Running && other.job != job && Some(other.job) != before
     };
-    match status_after(cluster, ClientRequest::submit(rules, spec)).await {
+    match status_after(cluster, ClientRequest::Submit(rules, spec)).await {
         Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
             let other = find(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
             return adopt(cluster, other.job, new).await;
@@ -232,7 +232,7 @@ pub async fn put_schemas(
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
     let (_, rules) = cluster.terms().await?;
-    change_stream(cluster, job, StreamRequest::put_schemas(rules, set, files)).await
+    change_stream(cluster, job, StreamRequest::PutSchemas(rules, set, files)).await
 }
 
 /// The number and the files of the newest schema set.
@@ -241,7 +241,7 @@ pub async fn put_schemas(
 /// [`Error::NotFound`] if there is none; otherwise like [`Requests::ask`].
 pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
     match ask_stream(cluster, job, StreamRequest::Schemas).await? {
-        (StreamResponse::Schemas { set, files }, _) => Ok((set, files)),
+        (StreamResponse::Schemas { set, files, .. }, _) => Ok((set, files)),
         _ => Err(Error::unexpected()),
     }
 }

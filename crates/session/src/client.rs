@@ -198,9 +198,7 @@ pub(crate) fn takes_effect(request: &ClientRequest) -> bool {
     match request {
         ClientRequest::Catalog(CatalogRequest::Transact(transaction)) => transaction.is_change(),
         // The cluster commits a load by itself, and a job without tables is a stream.
-        ClientRequest::Submit(spec) | ClientRequest::SubmitUnder(_, spec) => {
-            spec.job.is_load() || spec.tables.is_empty()
-        }
+        ClientRequest::Submit(_, spec) => spec.job.is_load() || spec.tables.is_empty(),
         // Only a commit makes anything of these.
         ClientRequest::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Fate(_))
         | ClientRequest::Blocks(_)

@@ -203,7 +203,7 @@ impl Port for Inside {
 /// All batches of an upload go to this node.
 impl upload::Port for Inside {
     fn recipients(&self) -> Reply<'_, Members> {
-        Box::pin(async { Ok(Members::only(self.cluster_view().await?.0.answered_by)) })
+        Box::pin(async { Ok(Members::only(self.cluster_view().await?.answered_by)) })
     }
 
     fn carry(&self, link: Link) -> BoxFuture<'_, Result<(), NoAnswer>> {

@@ -5,11 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cortado_protocol::JobId;
-use cortado_protocol::job::BatchHeader;
 use cortado_protocol::job::{JobSpec, JobStatus};
-use cortado_sdk::publisher::Outcome;
 use cortado_sdk::{Error, Reply, Requests};
 
 use crate::Observer;
@@ -42,16 +39,6 @@ pub trait Port: Requests {
         root: &'a Path,
         observer: &'a dyn Observer,
     ) -> Reply<'a, JobStatus>;
-
-    /// Sends one batch of a statement to a stream, like [`cortado_sdk::publisher::Port::send`].
-    fn send_events(
-        &self,
-        _stream: JobId,
-        _header: BatchHeader,
-        _payload: Bytes,
-    ) -> Reply<'_, Outcome> {
-        Box::pin(async { Err(Error::bad_input("this session can't change streams")) })
-    }
 
     /// Whether a user can continue the jobs that the session leaves.
     fn can_resume(&self) -> bool {

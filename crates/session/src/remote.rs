@@ -218,7 +218,7 @@ impl Remote {
     async fn submit(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
         let Terms { slots, rules, .. } = self.terms().await?;
         let spec = job.spec(id, slots);
-        let request = ClientRequest::submit(rules, spec.clone());
+        let request = ClientRequest::Submit(rules, spec.clone());
         let port = Arc::clone(&self.port);
         let submission = tokio::spawn(async move { status_after(&*port, request).await });
         let submitted = self.submission.insert(submission).await;

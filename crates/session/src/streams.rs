@@ -3,7 +3,6 @@
 pub(crate) mod events;
 pub(crate) mod lines;
 pub(crate) mod outbox;
-pub(crate) mod port;
 pub(crate) mod typed;
 
 pub(crate) use cortado_sdk::streams::{

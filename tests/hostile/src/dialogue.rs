@@ -11,6 +11,7 @@ use bytes::Bytes;
 use cortado_coordinator::Streams;
 use cortado_core::task::execute;
 use cortado_core::{Config, Core, Effect, Input, Members, RecordRef, testing};
+use cortado_protocol::Rules;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::frame::{PREFIX_BYTES, decode, encode};
 use cortado_protocol::job::BatchHeader;
@@ -269,7 +270,8 @@ pub fn samples() -> Vec<Vec<u8>> {
     let settle = [sync.clone(), wait.clone(), sync, wait].concat();
 
     let job = sample::JOB;
-    let submit = [request(ClientRequest::Submit(sample::spec())), settle.clone()].concat();
+    let submit =
+        [request(ClientRequest::Submit(Rules::V1, sample::spec())), settle.clone()].concat();
     let batch = |(header, bytes): (BatchHeader, Bytes)| framed(7, encode(&header, &bytes));
     let upload: Vec<_> = sample::batches().into_iter().flat_map(batch).collect();
     let end = |table| request(ClientRequest::EndTable { job, table, batches: 1 });

@@ -218,8 +218,7 @@ fn stream_requests() -> Vec<ClientRequest> {
     let all = [
         StreamRequest::Status,
         StreamRequest::Schemas,
-        StreamRequest::PutSchemas { set: 2, files: schemas() },
-        StreamRequest::PutSchemasUnder { rules: Rules::V2, set: 1, files: schemas() },
+        StreamRequest::PutSchemas(Rules::V2, 1, schemas()),
         StreamRequest::Open(publisher()),
         StreamRequest::Stop,
         StreamRequest::Resume,
@@ -271,13 +270,11 @@ pub(crate) fn error() -> ClientError {
 pub fn messages() -> Vec<(PeerMessage, Bytes)> {
     let (job, log, slots) = (JOB, LogId(1), SlotSet::first(usize::from(SLOTS)));
     let key = EntryKey { job, edge: Edge::table(0), number: 0 };
-    let keys = vec![(Slot(0), vec![vec![0, 2]]), (Slot(1), vec![vec![0, 4], Vec::new()])];
     let batches = vec![(Edge::publisher("p", 1), Coverage::range(0, 2))];
     let near = vec![IdSpan { start_ms: 0, batches: batches.clone() }];
     let window = WantedWindow { key: (0, 5_000), batches, valid: 3, before: None };
     let windows = Wanted { windows: vec![window], near, ..Wanted::default() };
     let ends = vec![1; 5];
-    let (fold, lookup) = (Work::Fold, Work::Lookup { table: 2 });
     let stage = |message| PeerMessage::Stage(job, message);
     let made = Exchanged { to: 2, partition: Slot(1), rows: 6, bytes: 7 };
     let part = PieceAt { coordinator: node("b"), producer: 3, consumer: 4, at: 5 };
@@ -367,8 +364,6 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             },
         }),
         empty(PeerMessage::Roster(roster)),
-        empty(work(fold)),
-        (work(lookup), to_postcard(&keys)),
         (work(Work::Windows), to_postcard(&windows)),
         (work(Work::Complete), to_postcard(&(Edge::publisher("p", 1), Coverage::range(0, 3)))),
         (work(Work::Events), to_postcard(&(Edge::publisher("p", 1), Coverage::range(0, 3)))),
@@ -380,7 +375,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::WorkFailed { job, attempt: 4, message }),
         empty(PeerMessage::JobWanted { job, client: 1 }),
         (
-            PeerMessage::JobIs { job, admission: Admission::Running },
+            PeerMessage::JobIs { job, admission: Admission::Running(Rules::V1) },
             to_postcard(&(spec(), vec![(0_u32, schemas())])),
         ),
         empty(PeerMessage::JobIs { job, admission: Admission::Queued { position: 3 } }),
@@ -406,7 +401,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
             batches: 2,
         })),
         (
-            PeerMessage::JobIs { job, admission: Admission::RunningUnder(Rules::V2) },
+            PeerMessage::JobIs { job, admission: Admission::Running(Rules::V2) },
             to_postcard(&spec()),
         ),
         (
@@ -577,8 +572,7 @@ fn access() -> Access {
 pub fn requests() -> Vec<ClientRequest> {
     let job = JOB;
     vec![
-        ClientRequest::Submit(spec()),
-        ClientRequest::SubmitUnder(Rules::V2, spec()),
+        ClientRequest::Submit(Rules::V2, spec()),
         ClientRequest::Rules(job),
         ClientRequest::Profile(job),
         ClientRequest::Cluster,
@@ -635,7 +629,6 @@ pub fn responses() -> Vec<ClientResponse> {
         plan: "coffee".to_owned(),
         state: JobState::Failed { message: "no".to_owned() },
         coordinator: node("a"),
-        home: node("a"),
         tables: vec![TableStatus { missing: Coverage::range(1, 2), ..TableStatus::default() }],
         stages: vec![StageStatus { name: "fold".to_owned(), complete: 1, total: 4 }],
         waits_for: Some("replicas".to_owned()),
@@ -663,6 +656,10 @@ pub fn responses() -> Vec<ClientResponse> {
         supervisor: Some((node("c"), 2)),
         overdue: Some(Overdue { jobs: 2, away: vec![node("b")] }),
         crash_looping: vec![node("b")],
+        pg_addrs: [(node("b"), ([10, 1, 2, 3], 5432).into())].into(),
+        terms: Default::default(),
+        catalog: None,
+        tolerance: Default::default(),
     };
     let reject = Reject {
         file: "a.csv".to_owned(),
@@ -672,9 +669,9 @@ pub fn responses() -> Vec<ClientResponse> {
     };
     let slots = vec![(Slot(0), vec![node("a"), node("b")]), (META_SLOT, vec![node("c")])];
     vec![
-        ClientResponse::Cluster(cluster),
+        ClientResponse::Cluster(cluster.into()),
         ClientResponse::Status(status.clone()),
-        ClientResponse::Spec(spec()),
+        ClientResponse::Spec(spec(), Rules::V2),
         ClientResponse::Coverage(TableCoverage {
             batches: vec![(4, 5)],
             declared: Some(7),
@@ -740,7 +737,11 @@ pub fn responses() -> Vec<ClientResponse> {
             edges: vec![(Edge::publisher("p", 1), 3)],
         }),
         ClientResponse::Stream(StreamResponse::Sending),
-        ClientResponse::Stream(StreamResponse::Schemas { set: 1, files: schemas() }),
+        ClientResponse::Stream(StreamResponse::Schemas {
+            set: 1,
+            files: schemas(),
+            rules: Rules::V2,
+        }),
         ClientResponse::Stream(StreamResponse::Rows {
             ended: true,
             cursor: Cursor::default(),

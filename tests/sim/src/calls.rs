@@ -85,7 +85,7 @@ impl World {
         };
         let Message::Request(request) = &call.message else { return Some(call) };
         match &**request {
-            ClientRequest::SubmitUnder(_, spec)
+            ClientRequest::Submit(_, spec)
                 if !spec.job.is_query() && !hosted.jobs.contains(&spec.job) =>
             {
                 hosted.jobs.push(spec.job);

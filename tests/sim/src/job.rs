@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_engine::Durability;
+use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::content_hash;
 use cortado_protocol::job::{JobState, JobStatus, Manifest};
@@ -161,7 +162,7 @@ impl User {
     async fn complete(&self, port: &Arc<Outside>) -> Result<(Bytes, usize), Error> {
         let (data, job) = (&*self.data, self.data.spec.job);
         let (spec, uploader) = (Arc::new(data.spec.clone()), Uploader::new(port.clone(), job, &()));
-        status_after(&**port, ClientRequest::Submit(data.spec.clone())).await?;
+        status_after(&**port, ClientRequest::Submit(Rules::V1, data.spec.clone())).await?;
         let declare = async {
             for (table, all) in (0..).zip(&data.tables).filter(|_| self.habits.ends_early) {
                 port.ask(ClientRequest::EndTable { job, table, batches: all.len() as u64 }).await?;

@@ -2,11 +2,11 @@
 
 use cortado_protocol::Edge;
 use cortado_protocol::client::ClientRequest;
-use cortado_protocol::stream::StreamRequest::{Open, OpenBulk};
+use cortado_protocol::stream::StreamRequest::Open;
 
 pub(crate) fn opened_by(request: &ClientRequest) -> Option<Edge> {
     match request {
-        ClientRequest::Stream(_, Open(publisher) | OpenBulk(publisher)) => Some(publisher.edge()),
+        ClientRequest::Stream(_, Open(publisher)) => Some(publisher.edge()),
         _ => None,
     }
 }

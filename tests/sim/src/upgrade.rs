@@ -17,7 +17,7 @@ impl World {
         }
     }
 
-    /// Names the rules in a request for new work. A client keeps to them when it repeats the request.
+    /// Gives new work with rules 1 those of the running release. A client keeps to them when it repeats the request.
     pub(crate) fn name_rules(&mut self, request: ClientRequest) -> ClientRequest {
         let is_before = self.scenario.upgrade.is_some() && !self.upgraded.has_happened;
         // Columns need the newest rules.
@@ -25,10 +25,14 @@ impl World {
         let present = if is_old { self.scenario.old_rules } else { Rules::NEWEST };
         let mut rules = |work| *self.upgraded.chosen.entry(work).or_insert(present);
         match request {
-            ClientRequest::Submit(spec) => ClientRequest::submit(rules((spec.job, None)), spec),
-            ClientRequest::Stream(job, StreamRequest::PutSchemas { set, files }) => {
-                let request = StreamRequest::put_schemas(rules((job, Some(set))), set, files);
-                ClientRequest::Stream(job, request)
+            ClientRequest::Submit(Rules::V1, spec) => {
+                ClientRequest::Submit(rules((spec.job, None)), spec)
+            }
+            ClientRequest::Stream(job, StreamRequest::PutSchemas(Rules::V1, set, files)) => {
+                ClientRequest::Stream(
+                    job,
+                    StreamRequest::PutSchemas(rules((job, Some(set))), set, files),
+                )
             }
             other => other,
         }

@@ -120,7 +120,7 @@ fn an_insert_finds_an_event_of_a_later_time(cluster: Cluster) {
 fn a_request_with_a_key_counts_once_in_a_stream_without_ids(cluster: Cluster) {
     let stream = "CREATE STREAM usage (time timestamp DEFAULT now(), n bigint) WITH (id = false)";
     let meter = Meter::on(cluster, &[stream, TOTAL]);
-    let ClientResponse::Spec(spec) =
+    let ClientResponse::Spec(spec, _) =
         meter.cluster.request(&ClientRequest::Spec(meter.job().parse().unwrap()))
     else {
         panic!("the stream does not describe itself")

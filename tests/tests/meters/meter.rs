@@ -59,7 +59,7 @@ impl Meter {
         let meter = Self::up(nodes, &[create_stream]);
         let (model, job) = (meter.job().parse().unwrap(), job_id(1).parse().unwrap());
         let (
-            ClientResponse::Spec(spec),
+            ClientResponse::Spec(spec, _),
             ClientResponse::Stream(StreamResponse::Schemas { files, .. }),
         ) = (
             meter.cluster.request(&ClientRequest::Spec(model)),
@@ -69,8 +69,8 @@ impl Meter {
             panic!("the stream does not describe itself")
         };
         meter.csv("DROP STREAM usage");
-        meter.cluster.request(&ClientRequest::submit(Rules::V2, JobSpec { job, ..spec }));
-        let schemas = StreamRequest::put_schemas(Rules::V2, 0, files);
+        meter.cluster.request(&ClientRequest::Submit(Rules::V2, JobSpec { job, ..spec }));
+        let schemas = StreamRequest::PutSchemas(Rules::V2, 0, files);
         meter.cluster.request(&ClientRequest::Stream(job, schemas));
         meter
     }

@@ -91,11 +91,7 @@ impl Streams {
             ViewRequest::Workers => {
                 now(response(ViewResponse::Workers(self.running(log, job)?.workers(facts, job))))
             }
-            ViewRequest::Page(_)
-            | ViewRequest::UnfilteredPage(_)
-            | ViewRequest::Shards(_)
-            | ViewRequest::PageOfColumns(..)
-            | ViewRequest::UnfilteredPageOfColumns(..) => {
+            ViewRequest::Page { .. } | ViewRequest::Shards(_) => {
                 self.page(facts, out, (origin, job), request)
             }
             ViewRequest::List
@@ -178,21 +174,15 @@ impl Streams {
         (origin, job): (Origin, JobId),
         request: ViewRequest,
     ) -> Answer {
-        if let ViewRequest::Shards(page) = &request {
-            let pin = self.pins.get(facts, out, job, page.snapshot);
-            return now(response(pin.map_or(ViewResponse::Expired, |pin| {
-                ViewResponse::Shards(pin.shards(facts, page))
-            })));
-        }
-        let is_filtered = matches!(request, ViewRequest::Page(_) | ViewRequest::PageOfColumns(..));
-        let columns = match &request {
-            ViewRequest::PageOfColumns(_, columns)
-            | ViewRequest::UnfilteredPageOfColumns(_, columns) => Some(columns.clone()),
-            _ => None,
+        let ViewRequest::Page { page, is_filtered, columns } = request else {
+            let shards = request.page().and_then(|page| {
+                Some(self.pins.get(facts, out, job, page.snapshot)?.shards(facts, page))
+            });
+            return now(response(shards.map_or(ViewResponse::Expired, ViewResponse::Shards)));
         };
         let is_dropped =
             |view| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(view));
-        let request = request.page().filter(|page| !is_dropped(page.view)).and_then(|page| {
+        let request = Some(page).filter(|page| !is_dropped(page.view)).and_then(|page| {
             let pin = self.pins.get(facts, out, job, page.snapshot)?;
             let (view, range) = (pin.views.get(&page.view)?, page.range.clone());
             let start = view.bookmark(&range, &page.from)?;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cortado_coordinator::Streams;
 use cortado_core::task::{Records, execute};
 use cortado_core::{Budget, Config, Core, Effect, Input, Members, RecordRef};
+use cortado_protocol::Rules;
 use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse};
 use cortado_protocol::job::{BatchHeader, JobSpec};
 use cortado_protocol::rights::{Caller, Role};
@@ -150,8 +151,8 @@ impl Node {
     pub(crate) fn start_stream(&mut self, plan_toml: String) {
         let (job, plan_name, owner) = (stream(), "events".to_owned(), String::new());
         let spec = JobSpec { job, owner, plan_name, plan_toml, slots: 4, tables: Vec::new() };
-        self.order(ClientRequest::Submit(spec));
-        let schemas = StreamRequest::PutSchemas { set: 0, files: Vec::new() };
+        self.order(ClientRequest::Submit(Rules::V1, spec));
+        let schemas = StreamRequest::PutSchemas(Rules::V1, 0, Vec::new());
         self.order(ClientRequest::Stream(job, schemas));
     }
 

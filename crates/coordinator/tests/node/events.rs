@@ -43,7 +43,7 @@ impl Single {
 
 fn put_schema(set: u32, schema: &str) -> ClientRequest {
     let file = SchemaFile { name: "e.json".to_owned(), text: schema.to_owned() };
-    ClientRequest::Stream(JOB, StreamRequest::PutSchemas { set, files: vec![file] })
+    ClientRequest::Stream(JOB, StreamRequest::PutSchemas(Rules::V1, set, vec![file]))
 }
 
 #[test]

@@ -69,7 +69,7 @@ impl Single {
 
     fn with_plan(plan_toml: String, streams: usize) -> Self {
         let mut single = Self::without_schemas(plan_toml, streams);
-        single.tell(StreamRequest::put_schemas(Rules::NEWEST, 0, Vec::new()));
+        single.tell(StreamRequest::PutSchemas(Rules::NEWEST, 0, Vec::new()));
         single.tell(StreamRequest::Open(Publisher { name: "p".into(), ..Publisher::default() }));
         single
     }
@@ -86,7 +86,7 @@ impl Single {
         single.wait(2);
         let (owner, plan_name) = (ME.to_owned(), "s".to_owned());
         let spec = JobSpec { job: JOB, owner, plan_name, plan_toml, slots: 2, tables: Vec::new() };
-        single.takes(ClientRequest::submit(Rules::NEWEST, spec));
+        single.takes(ClientRequest::Submit(Rules::NEWEST, spec));
         single
     }
 
@@ -264,7 +264,7 @@ fn a_mapper_gets_the_schema_sets_that_its_batches_name_however_many_there_are() 
     let text = format!("{{\"description\":\"{}\"}}", "x".repeat(500_000));
     for set in 1..=40 {
         let files = vec![SchemaFile { name: "e.json".to_owned(), text: text.clone() }];
-        single.tell(StreamRequest::put_schemas(Rules::NEWEST, set, files));
+        single.tell(StreamRequest::PutSchemas(Rules::NEWEST, set, files));
     }
     single.set = 40;
     assert_eq!(single.send("p", 0, 1), Ok(()));

@@ -158,8 +158,7 @@ impl Mapper {
     ) {
         let Some(state) = self.jobs.get_mut(&job) else { return };
         let is_ready = match &admission {
-            Admission::Running => state.runs(facts, out, job, tail, (Rules::V1, &[])),
-            Admission::RunningUnder(rules) => state.runs(facts, out, job, tail, (*rules, &[])),
+            Admission::Running(rules) => state.runs(facts, out, job, tail, (*rules, &[])),
             Admission::Stream(stream) => {
                 state.runs(facts, out, job, tail, (stream.rules, &stream.sets))
             }
@@ -177,7 +176,7 @@ impl Mapper {
                 state.known = None;
             }
             Admission::Queued { position } => (state.queued, state.running) = (position, false),
-            Admission::Running | Admission::RunningUnder(_) => {}
+            Admission::Running(_) => {}
             Admission::Stream(StreamAdmission { publishers, held, .. }) => {
                 if let Some(known) = &mut state.known {
                     let opened = known.publishers.get_or_insert_default();

@@ -4,12 +4,14 @@
 use cortado_protocol::client::{
     ClientError, ClientResponse, ClusterView, ErrorKind, MemberState, Overdue, RingView,
 };
-use cortado_protocol::version::Versions;
 use cortado_protocol::{JobId, META_SLOT, NodeId, Slot};
 
 use crate::cluster::placement::names_of;
+use crate::cluster::tolerance;
 use crate::facts::Facts;
 use crate::jobs::expiry::{self, Works};
+use crate::maps::map_of;
+use crate::tables::surroundings;
 
 /// The members, as this node sees them. Its own refill waits for the `awaited` ones.
 pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> ClusterView {
@@ -57,6 +59,9 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
     let away = facts.lacks_members();
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);
+    let terms = |node: &NodeId| Some((*node, facts.agreement.terms(*node)?.clone()));
+    let others = facts.peers.pg_addrs.iter().filter(|(node, _)| **node != config.node);
+    let pg_addrs = others.map(|(node, addr)| (*node, *addr)).chain([(config.node, config.pg_addr)]);
     ClusterView {
         cluster: config.cluster.clone(),
         answered_by: config.node,
@@ -69,6 +74,10 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         supervisor: None,
         crash_looping: Vec::new(),
         overdue,
+        terms: map_of(facts.told.known.iter().filter_map(terms)),
+        pg_addrs: map_of(pg_addrs.filter_map(|(node, addr)| Some((node, addr?)))),
+        catalog: facts.catalog.status(&surroundings::view(facts)),
+        tolerance: tolerance::of(facts),
     }
 }
 
@@ -89,13 +98,6 @@ pub(crate) fn explain_recovery(facts: &Facts, response: &mut ClientResponse) {
             "; {recovering} must be refilled, so start {away}: the last copy of some data may be there"
         );
     }
-}
-
-/// The terms of the members.
-pub(crate) fn versions(facts: &Facts) -> Versions {
-    let terms = |node: &NodeId| Some((*node, facts.agreement.terms(*node)?.clone()));
-    let members = facts.told.known.iter().filter_map(terms).collect();
-    Versions { members }
 }
 
 /// The owners of each slot; `moves` are the entries still to be moved, by job and owner.

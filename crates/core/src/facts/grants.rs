@@ -64,9 +64,7 @@ impl<'r> Need<'r> {
                 | ViewRequest::Gaps
                 | ViewRequest::Unmatched(_),
             ) => Self::Read,
-            StreamRequest::Open(publisher) | StreamRequest::OpenBulk(publisher) => {
-                Self::to_publish(publisher.edge())
-            }
+            StreamRequest::Open(publisher) => Self::to_publish(publisher.edge()),
             // A grantee's SQL runs in a node, which checks each statement. A view's definition has the rows of the tables that it joins.
             _ => Self::Own,
         }

@@ -684,7 +684,6 @@ pub(crate) fn wanted_of(
                 (Kind::Stage(Box::new(request)), Vec::new())
             })
         }
-        Work::Fold | Work::Lookup { .. } => Err(FrameError::Unknown),
         Work::Windows => frame::from_postcard(tail).map(Arc::new).map(Fold::Windows).map(fold),
         Work::Views => {
             frame::from_postcard(tail).map(Arc::new).map(|request| fold(Fold::Views(request, None)))

@@ -6,7 +6,7 @@ use cortado_catalog::Checked;
 use cortado_protocol::client::{ClientResponse, RingView};
 use cortado_protocol::peer::{EdgeCoverage, Hello};
 use cortado_protocol::topology::{Copies, MemberMap, Tolerance};
-use cortado_protocol::version::{Terms, Versions};
+use cortado_protocol::version::Terms;
 use cortado_protocol::{Edge, JobId, LogId, NodeId, SlotSet, frame};
 
 use super::Core;
@@ -76,16 +76,8 @@ impl Core {
         let view = views::cluster(&self.facts, &|job| self.works(job), &awaited);
         let revoked: Vec<_> =
             self.facts.access.revoked().chain(self.facts.roster.barred()).collect();
-        let mut pg_addrs = self.facts.peers.pg_addrs.clone();
-        pg_addrs.insert(self.facts.config.node, self.facts.config.pg_addr);
-        let tail = frame::to_postcard(&(
-            self.versions(),
-            revoked,
-            self.catalog(),
-            self.tolerance(),
-            &*pg_addrs,
-        ));
-        self.out.reply_with(ticket, ClientResponse::Cluster(view), tail);
+        let tail = frame::to_postcard(&revoked);
+        self.out.reply_with(ticket, ClientResponse::Cluster(Box::new(view)), tail);
     }
 
     /// The failures that the cluster can take now.
@@ -110,12 +102,6 @@ impl Core {
     #[must_use]
     pub const fn member_map(&self) -> &MemberMap {
         &self.facts.map
-    }
-
-    /// The version in force and the terms of the members, as this node knows them.
-    #[must_use]
-    pub fn versions(&self) -> Versions {
-        views::versions(&self.facts)
     }
 
     /// The terms that go with this node's hello.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_membership::ring;
+use cortado_protocol::Rules;
 use cortado_protocol::client::{BatchOutcome, ClientRequest, ClientResponse, ErrorKind};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::job::{JobEntry, JobSpec, TableFiles};
@@ -214,7 +215,7 @@ impl Bench {
     fn take_job(&mut self) -> JobId {
         let spec = spec(&mut self.core);
         let job = spec.job;
-        self.input(request_of(1, ClientRequest::Submit(spec)));
+        self.input(request_of(1, ClientRequest::Submit(Rules::V1, spec)));
         self.sync();
         job
     }
@@ -309,7 +310,7 @@ fn a_request_gets_no_confirmation_of_a_rival_that_is_being_stored() {
 fn a_job_with_the_nil_id_is_refused() {
     let mut bench = Bench::alone(1);
     let spec = JobSpec { job: JobId(0), ..spec(&mut bench.core) };
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec)));
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no answer") };
     assert_eq!(error.kind, ErrorKind::BadInput);
     assert!(error.message.contains("nil UUID"), "{}", error.message);
@@ -320,12 +321,12 @@ fn a_job_with_the_nil_id_is_refused() {
 fn a_submission_is_acknowledged_on_two_disks_and_no_earlier() {
     let mut bench = Bench::new(1);
     let spec = spec(&mut bench.core);
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec.clone())));
     let stored = bench.stores("b");
     assert_eq!(stored.len(), 1);
     bench.sync();
     // Known here is not enough, however often the client asks.
-    bench.input(request_of(2, ClientRequest::Submit(spec)));
+    bench.input(request_of(2, ClientRequest::Submit(Rules::V1, spec)));
     bench.now += Duration::from_secs(3);
     bench.input(Input::Tick);
     assert!(bench.replies.is_empty(), "{:?}", bench.replies);
@@ -338,7 +339,7 @@ fn a_submission_is_acknowledged_on_two_disks_and_no_earlier() {
 fn a_copy_in_a_log_that_was_lost_does_not_count() {
     let mut bench = Bench::new(1);
     let spec = spec(&mut bench.core);
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec)));
     let entries = bench.stores("b");
     // It lost its disk on the way: what it says is of another log.
     bench.input(Input::Inbound(98, hello("b", 2)));
@@ -533,7 +534,7 @@ fn a_silent_upload_gives_its_place_up_and_gets_one_when_its_client_returns() {
     };
     place(&mut bench, 0, 0);
     bench.hear("b", 0, PeerMessage::JobWanted { job, client: 7 });
-    assert_eq!(told(&bench), Some(Admission::Running));
+    assert_eq!(told(&bench), Some(Admission::Running(Rules::V1)));
     bench.now += Duration::from_secs(29);
     bench.hear("b", 1, PeerMessage::JobWanted { job, client: 7 });
     bench.now += Duration::from_secs(29);
@@ -551,5 +552,5 @@ fn a_silent_upload_gives_its_place_up_and_gets_one_when_its_client_returns() {
     assert_eq!(told(&bench), Some(Admission::Queued { position: 3 }));
     place(&mut bench, 2, 0);
     bench.hear("b", 3, PeerMessage::JobWanted { job, client: 7 });
-    assert_eq!(told(&bench), Some(Admission::Running));
+    assert_eq!(told(&bench), Some(Admission::Running(Rules::V1)));
 }

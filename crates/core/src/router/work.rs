@@ -29,12 +29,7 @@ impl Core {
         let mut notices = self.notices(key.0, job);
         let is_over = match work {
             Work::Events | Work::Complete | Work::Shards => notices.forgotten(),
-            Work::Stage(_)
-            | Work::Fold
-            | Work::Lookup { .. }
-            | Work::Windows
-            | Work::Direct
-            | Work::Views => notices.ended(),
+            Work::Stage(_) | Work::Windows | Work::Direct | Work::Views => notices.ended(),
         };
         if !is_over && let Some((kind, needs)) = slot_tasks::wanted_of(key.0, work, input) {
             self.start_work(key, SlotRequest { job, slots, needs, kind });

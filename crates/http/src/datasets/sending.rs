@@ -79,7 +79,7 @@ impl Sending {
         // After a restart this node learns of jobs from others.
         let passing = [ErrorKind::Unavailable, ErrorKind::NotFound];
         match inside::ask(&self.inside, ClientRequest::Spec(self.job), &passing).await? {
-            (ClientResponse::Spec(spec), _) => Ok(Arc::new(spec)),
+            (ClientResponse::Spec(spec, _), _) => Ok(Arc::new(spec)),
             _ => Err(Error::unexpected()),
         }
     }

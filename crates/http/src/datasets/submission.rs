@@ -120,7 +120,7 @@ async fn begin(
     let _lock = datasets.locks.take(&dataset.marker(job)).await;
     let source = dataset.clone();
     let is_new = on_disk(move || source.begin(job)).await?;
-    if let Err(error) = inside.ask(ClientRequest::submit(Rules::NEWEST, spec)).await {
+    if let Err(error) = inside.ask(ClientRequest::Submit(Rules::NEWEST, spec)).await {
         if is_new {
             on_disk(move || dataset.end(job, None)).await?;
         }

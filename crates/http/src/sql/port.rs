@@ -8,10 +8,9 @@ use bytes::Bytes;
 use cortado_engine::sql::{SqlState, Statement, bytes_beside_rows};
 use cortado_protocol::JobId;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
-use cortado_sdk::publisher::Outcome;
 use cortado_sdk::upload::Polling;
 use cortado_session::connection::Client;
 use cortado_session::inside::{Inside, STATUS_WAIT};
@@ -30,7 +29,6 @@ use crate::body::BODY_BYTES;
 use crate::datasets::queried::{Hold, Queried};
 use crate::datasets::sending::Sending;
 use crate::datasets::store::Datasets;
-use crate::publisher::StreamPort;
 use crate::site::Site;
 
 /// A statement sees the end of its job at once.
@@ -185,13 +183,6 @@ impl Port for SessionPort {
                 outcome => outcome,
             }
         })
-    }
-
-    fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
-        let port = StreamPort { inside: self.inside.clone(), job };
-        Box::pin(
-            async move { Ok(cortado_sdk::publisher::Port::send(&port, header, payload).await?) },
-        )
     }
 
     fn can_resume(&self) -> bool {

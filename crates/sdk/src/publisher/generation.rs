@@ -252,7 +252,7 @@ async fn record(
     publisher: &Publisher,
     chosen_by: &StreamStatus,
 ) -> Result<bool, ClientError> {
-    match ask_patiently(port, StreamRequest::open(publisher.clone())).await {
+    match ask_patiently(port, StreamRequest::Open(publisher.clone())).await {
         Ok(_) => Ok(true),
         Err(_) if is_outdated(port, publisher, chosen_by).await? => Ok(false),
         Err(refused) => Err(refused),

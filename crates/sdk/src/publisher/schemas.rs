@@ -19,8 +19,8 @@ pub(crate) struct Fetched {
 impl Fetched {
     pub(crate) async fn by(port: &impl Port, request: StreamRequest) -> Result<Self, ClientError> {
         match ask_patiently(port, request).await? {
-            (ClientResponse::Stream(StreamResponse::Schemas { set, files }), tail) => {
-                Ok(Self { set, files, rules: Rules::of_tail(&tail) })
+            (ClientResponse::Stream(StreamResponse::Schemas { set, files, rules }), _) => {
+                Ok(Self { set, files, rules })
             }
             _ => Err(unexpected()),
         }

@@ -36,12 +36,8 @@ impl Pages {
         mut request: PageRequest,
         folder: &Path,
     ) -> Result<Option<Self>, Error> {
-        let kind = |page| match (having, read.clone()) {
-            (Having::Applies, None) => ViewRequest::Page(page),
-            (Having::Ignored, None) => ViewRequest::UnfilteredPage(page),
-            (Having::Applies, Some(read)) => ViewRequest::PageOfColumns(page, read),
-            (Having::Ignored, Some(read)) => ViewRequest::UnfilteredPageOfColumns(page, read),
-        };
+        let is_filtered = matches!(having, Having::Applies);
+        let kind = |page| ViewRequest::Page { page, is_filtered, columns: read.clone() };
         let (mut pages, spool) = (Self::default(), Spool::default());
         loop {
             let (next, page) = match views::ask(&**port, stream, kind(request.clone())).await? {

@@ -57,6 +57,10 @@ impl Requests for Lists {
             supervisor: None,
             crash_looping: Vec::new(),
             overdue: None,
+            terms: Default::default(),
+            pg_addrs: Default::default(),
+            catalog: None,
+            tolerance: Default::default(),
         };
         Box::pin(async { Ok((view, Rules::NEWEST)) })
     }

@@ -137,7 +137,6 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         StreamRequest::Rename("calls".into()),
         StreamRequest::View(ViewRequest::Alter(ViewId(2), options.clone())),
         StreamRequest::View(ViewRequest::Replace(succession(), options, "query".into())),
-        StreamRequest::View(ViewRequest::UnfilteredPage(page.clone())),
         StreamRequest::View(ViewRequest::Current(ViewId(2))),
         StreamRequest::View(ViewRequest::Gaps),
         StreamRequest::View(ViewRequest::Acknowledge(Acknowledgement::Late(late(2)))),
@@ -145,13 +144,16 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
             ViewId(4),
             view_gaps(),
         ))),
-        StreamRequest::View(ViewRequest::PageOfColumns(page.clone(), [0, 4].into())),
-        StreamRequest::View(ViewRequest::UnfilteredPageOfColumns(page.clone(), [1].into())),
+        StreamRequest::View(ViewRequest::Page {
+            page: page.clone(),
+            is_filtered: false,
+            columns: Some([0, 4].into()),
+        }),
         StreamRequest::View(ViewRequest::SnapshotForKeys { query: 1, views: vec![ViewId(2)] }),
         StreamRequest::View(ViewRequest::Shards(page)),
         StreamRequest::View(ViewRequest::Workers),
         StreamRequest::View(ViewRequest::Unmatched(ViewId(2))),
-        StreamRequest::OpenBulk(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
+        StreamRequest::Open(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))
     .into_iter()

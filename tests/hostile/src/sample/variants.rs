@@ -67,7 +67,7 @@ pub(super) fn responses(job: JobId) -> impl Iterator<Item = ClientResponse> {
     (kinds.map(|kind| ClientResponse::error(kind, "no")).into_iter())
         .chain(happenings().map(log))
         .chain(job_statuses(job).map(ClientResponse::Status))
-        .chain(clusters().map(ClientResponse::Cluster))
+        .chain(clusters().map(|view| ClientResponse::Cluster(view.into())))
         .chain(of_streams.map(ClientResponse::Stream))
 }
 
@@ -118,7 +118,6 @@ fn job_statuses(job: JobId) -> [JobStatus; 6] {
         plan: "rides".to_owned(),
         state,
         coordinator: nodes()[0],
-        home: nodes()[0],
         tables: vec![table.clone()],
         stages: Vec::new(),
         waits_for: None,
@@ -149,6 +148,10 @@ fn clusters() -> [ClusterView; 3] {
         supervisor: None,
         crash_looping: Vec::new(),
         overdue: None,
+        terms: Default::default(),
+        pg_addrs: Default::default(),
+        catalog: None,
+        tolerance: Default::default(),
     })
 }
 

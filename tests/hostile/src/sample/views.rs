@@ -65,7 +65,11 @@ pub(super) fn requests() -> [ViewRequest; 6] {
         ViewRequest::List,
         ViewRequest::Definition(view),
         ViewRequest::Snapshot { query: 7, views: vec![view], times: -8..9 },
-        ViewRequest::Page(PageRequest { snapshot: 6, view, range, from: vec![7] }),
+        ViewRequest::Page {
+            page: PageRequest { snapshot: 6, view, range, from: vec![7] },
+            is_filtered: true,
+            columns: None,
+        },
     ]
 }
 

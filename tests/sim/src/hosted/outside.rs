@@ -69,7 +69,7 @@ impl Requests for Outside {
 impl Port for Outside {
     fn recipients(&self) -> Reply<'_, Members> {
         Box::pin(async {
-            let (view, _) = self.cluster_view().await?;
+            let view = self.cluster_view().await?;
             let [alive, down] = [MemberState::Alive, MemberState::Down].map(|state| {
                 let members = view.members.iter().filter(|member| member.state == state);
                 members.map(|member| member.id).collect()

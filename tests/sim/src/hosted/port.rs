@@ -9,12 +9,11 @@ use cortado_core::PlantedBug;
 use cortado_dataset::TableReader;
 use cortado_engine::{Budget, Plan};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
-use cortado_protocol::job::{BatchHeader, JobSpec, JobStatus};
+use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::{JobId, Rules};
-use cortado_sdk::publisher::{Outcome, Port as _};
-use cortado_sdk::upload::{self, Polling, PublisherPort, Read, Reads, Source, Uploader};
+use cortado_sdk::upload::{self, Polling, Read, Reads, Source, Uploader};
 use cortado_sdk::{Observer, Reply, Requests, terms};
 use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{Options, OwnFiles, Port, Session, lock};
@@ -133,11 +132,6 @@ impl Port for SessionPort {
         Box::pin(async move {
             uploader.wait(spec, &Folder { root, batch_bytes: self.batch_bytes }, POLLING).await
         })
-    }
-
-    fn send_events(&self, job: JobId, header: BatchHeader, payload: Bytes) -> Reply<'_, Outcome> {
-        let port = PublisherPort::new(self.uploads.clone(), job, &());
-        Box::pin(async move { Ok(port.send(header, payload).await?) })
     }
 
     fn can_resume(&self) -> bool {

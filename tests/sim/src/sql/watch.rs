@@ -65,7 +65,7 @@ impl Witness for Watch {
         let Message::Request(request) = message else { return Ok(()) };
         let mut history = self.history.borrow_mut();
         match &**request {
-            ClientRequest::SubmitUnder(_, spec) if spec.job.is_load() => {
+            ClientRequest::Submit(_, spec) if spec.job.is_load() => {
                 let head = match PartId::of(spec.job).is_some_and(|id| id.creates) {
                     true => Some(&spec.job),
                     false => self.heads.get(&(self.owner_of(spec), spec.plan_name.clone())),
@@ -91,7 +91,7 @@ impl Witness for Watch {
         match (&**request, response) {
             (_, ClientResponse::Listing(listing)) => self.learn(&listing.objects),
             (_, ClientResponse::Status(status)) if status.job.is_load() => {
-                if let ClientRequest::SubmitUnder(_, spec) = &**request {
+                if let ClientRequest::Submit(_, spec) = &**request {
                     self.on_submission(now, spec)?;
                 }
                 if status.state == JobState::Done {
@@ -103,7 +103,7 @@ impl Witness for Watch {
                     .iter()
                     .for_each(|job| self.history.borrow_mut().deletes(*job, Some(now)));
             }
-            (ClientRequest::SubmitUnder(..), ClientResponse::Error(error))
+            (ClientRequest::Submit(..), ClientResponse::Error(error))
                 if error.kind == ErrorKind::Conflict =>
             {
                 self.history.borrow_mut().statements.lost_races += 1;

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::entry::{Entry, EntryHead};
 use cortado_protocol::job::{JobEntry, JobSpec};
@@ -210,7 +211,7 @@ impl StreamOwner {
                 let plan_name = "sim".to_owned();
                 let owner = String::new();
                 let spec = JobSpec { job, owner, plan_name, plan_toml, slots, tables };
-                return self.asking.ask(now, ClientRequest::Submit(spec));
+                return self.asking.ask(now, ClientRequest::Submit(Rules::V1, spec));
             }
             Owning::PutSchemas => {
                 let (set, has_schemas) = (self.set, !self.reloads.is_empty());
@@ -220,7 +221,7 @@ impl StreamOwner {
                 } else {
                     files
                 };
-                StreamRequest::PutSchemas { set, files }
+                StreamRequest::PutSchemas(Rules::V1, set, files)
             }
             Owning::Look | Owning::Last => StreamRequest::Status,
             Owning::Events => {

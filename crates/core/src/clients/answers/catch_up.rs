@@ -142,9 +142,7 @@ impl Answers {
         // A node outside this node's view may know more, above all the node that asks.
         let told = |(origin, asked): &(Origin, Asked)| {
             let needs_no_spec = match asked.request {
-                ClientRequest::Submit(_)
-                | ClientRequest::SubmitUnder(..)
-                | ClientRequest::Restore(..) => true,
+                ClientRequest::Submit(..) | ClientRequest::Restore(..) => true,
                 ClientRequest::DropStream(_) => is_lost_stream,
                 _ => false,
             };

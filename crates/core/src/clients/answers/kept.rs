@@ -71,9 +71,7 @@ fn response(
     request: &ClientRequest,
 ) -> Result<(ClientResponse, Bytes), ClientError> {
     let response = match (request, &kept.manifest) {
-        (ClientRequest::Spec(_), _) => {
-            return Ok((ClientResponse::Spec(kept.spec), kept.rules.tail()));
-        }
+        (ClientRequest::Spec(_), _) => ClientResponse::Spec(kept.spec, kept.rules),
         (ClientRequest::Result { chunk: 0, .. }, Some(Manifest::Done { .. })) => {
             return Ok((ClientResponse::Chunk, kept.bytes));
         }
@@ -82,9 +80,7 @@ fn response(
             return Err(ClientError::not_found(message));
         }
         (
-            ClientRequest::Status { .. }
-            | ClientRequest::Cancel(_)
-            | ClientRequest::SubmitUnder(..),
+            ClientRequest::Status { .. } | ClientRequest::Cancel(_) | ClientRequest::Submit(..),
             _,
         ) => ClientResponse::Status(status(facts, kept)),
         (ClientRequest::Rules(_), _) => ClientResponse::Rules(kept.rules),
@@ -122,7 +118,6 @@ fn status(facts: &Facts, KeptResult { spec, manifest, .. }: KeptResult) -> JobSt
         plan: spec.plan_name,
         state,
         coordinator,
-        home: coordinator,
         tables: spec.tables.into_iter().map(table).collect(),
         stages: Vec::new(),
         waits_for: None,

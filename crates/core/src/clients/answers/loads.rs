@@ -26,16 +26,9 @@ pub(super) fn is_lost(facts: &Facts, caller: &Caller, job: JobId, searched: bool
     let is_nowhere = searched && !facts.knows(job) && facts.away() == 0;
     table.is_some_and(|table| caller.may_with(Right::Change, &table.owner).is_ok())
         && (facts.ledger.is_forgotten(job) || is_nowhere)
-        && !creates_table(job)
+        && !job.creates_table()
         && facts.has_applied(&Change::Commit(job))
         && facts.lacks_members().is_none()
-}
-
-fn creates_table(load: JobId) -> bool {
-    match LoadId::of(load) {
-        Some(id) => id.head().job() == load,
-        None => PartId::of(load).is_some_and(|id| id.creates),
-    }
 }
 
 /// Checks that a load is not between its end and its commit, where giving it up would lose its rows.

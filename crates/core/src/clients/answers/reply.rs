@@ -41,7 +41,7 @@ pub(super) fn answer_spec(
     if spec.tables.is_empty() && !is_whole {
         spec.plan_toml = cortado_stream::without_secrets(&spec.plan_toml);
     }
-    out.answer(origin, ClientResponse::Spec(spec), rules.tail());
+    out.answer(origin, ClientResponse::Spec(spec, rules), Bytes::new());
 }
 
 /// Sends a specification that was read.

@@ -105,15 +105,10 @@ impl Answers {
             out.run(Task::Read(vec![record]), purpose);
             return Ok(Next::Nothing);
         }
-        let rules = match asked.request {
-            ClientRequest::SubmitUnder(rules, _) | ClientRequest::Restore(rules, ..) => rules,
-            _ => Rules::V1,
-        };
-        if let ClientRequest::Submit(spec)
-        | ClientRequest::SubmitUnder(_, spec)
-        | ClientRequest::Restore(_, spec, _) = &asked.request
+        if let ClientRequest::Submit(rules, spec) | ClientRequest::Restore(rules, spec, _) =
+            &asked.request
         {
-            let spec = spec.clone();
+            let (rules, spec) = (*rules, spec.clone());
             return self.submit(facts, out, request, spec, rules);
         }
         if job.keeps_nothing() && !facts.knows(job) {
@@ -271,8 +266,7 @@ impl Answers {
                 out.run(Task::Rejects { plan, table, summaries }, Purpose::Rejects(origin));
                 Next::Nothing
             }
-            ClientRequest::Submit(_)
-            | ClientRequest::SubmitUnder(..)
+            ClientRequest::Submit(..)
             | ClientRequest::Restore(..)
             | ClientRequest::Entries(_)
             | ClientRequest::Upload(_)
@@ -365,9 +359,7 @@ fn takes_numbers(request: &StreamRequest) -> bool {
     matches!(
         request,
         StreamRequest::Open(_)
-            | StreamRequest::OpenBulk(_)
-            | StreamRequest::PutSchemas { set: 1.., .. }
-            | StreamRequest::PutSchemasUnder { set: 1.., .. }
+            | StreamRequest::PutSchemas(_, 1.., _)
             | StreamRequest::Coverage { whole: false, .. }
             | StreamRequest::View(ViewRequest::Create(_) | ViewRequest::Drop(_))
     )
@@ -375,14 +367,7 @@ fn takes_numbers(request: &StreamRequest) -> bool {
 
 /// Whether a request lets a stream take its first events. The stream must be sure of its name by then.
 const fn opens_stream(request: &ClientRequest) -> bool {
-    matches!(
-        request,
-        ClientRequest::Stream(
-            _,
-            StreamRequest::PutSchemas { set: 0, .. }
-                | StreamRequest::PutSchemasUnder { set: 0, .. }
-        )
-    )
+    matches!(request, ClientRequest::Stream(_, StreamRequest::PutSchemas(_, 0, _)))
 }
 
 fn no_such_table() -> ClientError {

@@ -29,7 +29,6 @@ pub(crate) fn of(facts: &Facts, progress: ProgressOf<'_>, job: JobId) -> Option<
         plan: brief.plan_name().to_owned(),
         state,
         coordinator,
-        home: coordinator,
         tables,
         stages: progress.map(stages).unwrap_or_default(),
         waits_for,

@@ -136,7 +136,7 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
-    let creates_table = job.is_load() && PartId::of(job).is_none_or(|part| part.creates);
+    let creates_table = job.is_load() && job.creates_table();
     if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
         check_outside_of_schemas(facts, &spec.plan_name)?;
     }
@@ -172,8 +172,7 @@ fn submitted(
 /// The owner of a new job: the caller, or the one that the specification names. That is the table's owner for an `INSERT`, or a name
 /// in parentheses for a job that its caller must not see.
 fn owner_of(caller: &Caller, spec: &JobSpec) -> Result<String, ClientError> {
-    let is_insert = LoadId::of(spec.job).is_some_and(|load| !load.is_head())
-        || PartId::of(spec.job).is_some_and(|part| spec.job.is_load() && !part.creates);
+    let is_insert = spec.job.is_load() && !spec.job.creates_table();
     let owner = if is_insert && !spec.owner.is_empty() || spec.owner.starts_with('(') {
         &spec.owner
     } else {

@@ -110,7 +110,6 @@ mod tests {
             plan: "coffee".to_owned(),
             state,
             coordinator: node("a"),
-            home: node("a"),
             tables: Vec::new(),
             stages: Vec::new(),
             waits_for: None,

@@ -67,7 +67,7 @@ impl Bench {
     }
 
     fn is_running(&mut self, spec: &JobSpec, schemas: &Sets) {
-        self.hear(Admission::Running, &frame::to_postcard(&(spec, schemas)));
+        self.hear(Admission::Running(Rules::V1), &frame::to_postcard(&(spec, schemas)));
     }
 
     /// What the mapper did since the last call, in order.

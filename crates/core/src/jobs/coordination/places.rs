@@ -131,12 +131,7 @@ impl Coordination {
     }
 }
 
-/// What a mapper needs of a job that takes batches, in the oldest form that can name its rules. A stream's mapper asks
-/// for the schema sets that it needs.
+/// What a mapper needs of a job that takes batches. A stream's mapper asks for the schema sets that it needs.
 fn running(plan: &BoundPlan) -> (Admission, Bytes) {
-    let tail = frame::to_postcard(&(&plan.spec, Sets::new()));
-    match plan.plan.rules() {
-        Rules::V1 => (Admission::Running, tail),
-        rules => (Admission::RunningUnder(rules), tail),
-    }
+    (Admission::Running(plan.plan.rules()), frame::to_postcard(&(&plan.spec, Sets::new())))
 }

@@ -40,12 +40,12 @@ fn owners_and_admins_change_a_job_and_readers_only_look_at_it() {
         stream(StreamRequest::Status),
     ];
     let change = [
-        ClientRequest::Submit(JobSpec { owner: "eve".into(), ..again }),
+        ClientRequest::Submit(Rules::V1, JobSpec { owner: "eve".into(), ..again }),
         ClientRequest::EndTable { job, table: 0, batches: 1 },
         ClientRequest::Cancel(job),
         ClientRequest::Delete(job),
         stream(StreamRequest::Stop),
-        stream(StreamRequest::PutSchemas { set: 0, files: Vec::new() }),
+        stream(StreamRequest::PutSchemas(Rules::V1, 0, Vec::new())),
     ];
     let mut ticket = 100;
     let mut forbidden = |caller, request: &ClientRequest| {
@@ -82,11 +82,21 @@ fn the_submitting_client_owns_a_job_whatever_the_specification_says() {
     let mut bench = Bench::new(1);
     let spec = JobSpec { owner: "root".into(), ..spec(&mut bench.core) };
     let job = spec.job;
-    bench.input(request_as(1, "alice", Role::Client, ClientRequest::Submit(spec.clone())));
+    bench.input(request_as(
+        1,
+        "alice",
+        Role::Client,
+        ClientRequest::Submit(Rules::V1, spec.clone()),
+    ));
     bench.sync();
     let log = bench.core.facts.jobs.get(job).unwrap();
     assert_eq!(log.brief.as_ref().unwrap().owner(), "alice");
-    assert!(is_forbidden(&mut bench, 2, ("eve", Role::Client), &ClientRequest::Submit(spec)));
+    assert!(is_forbidden(
+        &mut bench,
+        2,
+        ("eve", Role::Client),
+        &ClientRequest::Submit(Rules::V1, spec)
+    ));
 }
 
 #[test]
@@ -124,7 +134,7 @@ fn a_listing_shows_a_client_only_its_own_jobs() {
 #[test]
 fn only_admins_operate_and_readers_submit_nothing() {
     let mut bench = Bench::new(1);
-    let submit = ClientRequest::Submit(spec(&mut bench.core));
+    let submit = ClientRequest::Submit(Rules::V1, spec(&mut bench.core));
     let operate = [
         ClientRequest::Drain(node("b")),
         ClientRequest::Forget(node("b")),

@@ -10,7 +10,7 @@ fn a_job_that_does_not_fit_beside_the_others_is_refused_with_the_numbers() {
     let mut bench = Bench::new(1);
     bench.core.facts.config.memory.jobs = 30_000;
     let mut spec = spec(&mut bench.core);
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec.clone())));
     bench.sync();
     assert_eq!(bench.stores("b").len(), 1);
     let ids = (1..).map(|last| JobId::v7(1_700_000_000_001, last));
@@ -26,7 +26,7 @@ fn a_job_that_does_not_fit_beside_the_others_is_refused_with_the_numbers() {
             .collect(),
     };
     spec.tables[0].files = (0..100).map(file).collect();
-    bench.input(request_of(2, ClientRequest::Submit(spec)));
+    bench.input(request_of(2, ClientRequest::Submit(Rules::V1, spec)));
     let Some((2, ClientResponse::Error(error))) = bench.replies.last() else { panic!("no answer") };
     assert_eq!(error.kind, ErrorKind::BadInput);
     assert!(error.message.contains("the plans and file lists of 1 jobs"), "{}", error.message);
@@ -63,11 +63,11 @@ fn one_client_can_not_have_all_the_jobs_that_are_kept() {
     // Four fifths of 10,000.
     let kept: Vec<_> = (1..=8_001).map(JobId).collect();
     keep_jobs(&mut bench, &spec, &kept);
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec.clone())));
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no answer") };
     assert_eq!(error.kind, ErrorKind::BadInput);
     let expected = "8001 jobs are kept, 8001 of them of 'me', who can have no more";
     assert!(error.message.starts_with(expected), "{error:?}");
-    bench.input(request_as(2, "another", Role::Client, ClientRequest::Submit(spec)));
+    bench.input(request_as(2, "another", Role::Client, ClientRequest::Submit(Rules::V1, spec)));
     assert_eq!(bench.stores("b").len(), 1, "there is room for others");
 }

@@ -215,7 +215,7 @@ fn a_request_that_fits_no_message_between_nodes_is_answered_with_the_reason() {
     let job = elsewhere.into_iter().find(|job| bench.core.facts.coordinator(*job) != node("a"));
     let plan_toml = "#".repeat(cortado_protocol::limits::HEAD_BYTES);
     let spec = JobSpec { job: job.unwrap(), plan_toml, ..spec };
-    bench.input(request_of(1, ClientRequest::Submit(spec)));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec)));
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no answer") };
     assert_eq!(error.kind, ErrorKind::BadInput);
     assert!(error.message.contains("is too large for one message between nodes"), "{error:?}");

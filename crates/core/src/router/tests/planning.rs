@@ -30,8 +30,8 @@ impl Bench {
 fn a_submission_is_planned_by_one_task_however_long_that_takes() {
     let mut bench = Bench::holding_plans();
     let spec = spec(&mut bench.core);
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
-    bench.input(request_of(2, ClientRequest::Submit(spec.clone())));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec.clone())));
+    bench.input(request_of(2, ClientRequest::Submit(Rules::V1, spec.clone())));
     bench.wait(10);
     assert!(bench.appends.is_empty() && bench.replies.is_empty());
     assert_eq!(bench.release_plans(), 1);
@@ -57,7 +57,7 @@ fn a_plan_beyond_the_budget_is_refused_unless_it_was_accepted_before() {
     let plan_toml =
         prepare("p", &work, &catalog).unwrap().text.replace("$1", &["$1"; 700].join(","));
     let spec = JobSpec { plan_toml, tables: vec![TableFiles::none()], ..spec(&mut bench.core) };
-    bench.input(request_of(1, ClientRequest::Submit(spec.clone())));
+    bench.input(request_of(1, ClientRequest::Submit(Rules::V1, spec.clone())));
     assert_eq!(bench.release_plans(), 1);
     let [(1, ClientResponse::Error(error))] = &bench.replies[..] else { panic!("no refusal") };
     assert!(error.kind == ErrorKind::BadInput && error.message.contains("steps"), "{error}");

@@ -11,7 +11,7 @@ impl Bench {
     /// Submits a job with these rules; returns the entry that goes to `b`, if there is one.
     fn submit(&mut self, rules: Rules, spec: JobSpec) -> Option<JobEntry> {
         self.sent.clear();
-        self.input(request_of(1, ClientRequest::submit(rules, spec)));
+        self.input(request_of(1, ClientRequest::Submit(rules, spec)));
         job_entry(&self.entries_for("b").next()?)
     }
 }

@@ -60,7 +60,11 @@ impl Port for &Mutex<Stream> {
             }
             StreamRequest::Schemas => {
                 without_schemas.pop_front().map_or(Ok(()), Err)?;
-                ClientResponse::Stream(StreamResponse::Schemas { set: 0, files: Vec::new() })
+                ClientResponse::Stream(StreamResponse::Schemas {
+                    set: 0,
+                    files: Vec::new(),
+                    rules: Rules::NEWEST,
+                })
             }
             StreamRequest::Coverage { edge, .. } => {
                 let listed =
@@ -76,7 +80,7 @@ impl Port for &Mutex<Stream> {
             }
             other => panic!("{other:?}"),
         };
-        Ok((answer, Rules::NEWEST.tail()))
+        Ok((answer, Bytes::new()))
     }
 
     async fn send(&self, header: BatchHeader, _: Bytes) -> Result<Outcome, ClientError> {

@@ -7,8 +7,8 @@ use cortado_engine::sql::{SqlState, Statement};
 use cortado_engine::view::EventColumn;
 use cortado_protocol::part::Part;
 use cortado_protocol::{Rules, client_key};
-use cortado_sdk::publisher::{newest_rules, now_ms};
-use cortado_sdk::{Error, blocking};
+use cortado_sdk::publisher::now_ms;
+use cortado_sdk::{Error, blocking, requests};
 use cortado_stream::SchemaSet;
 
 use crate::files::scratch::TemporaryFiles;
@@ -17,7 +17,6 @@ use crate::statements::names::check_target;
 use crate::statements::tables::returning::returned_rows;
 use crate::streams::events::{Event, Events, Form, Validator};
 use crate::streams::lines::Lines;
-use crate::streams::port::StreamPort;
 use crate::streams::typed::{Packer, TypedEvents};
 use crate::tables::Table;
 use crate::views::named::NamedStream;
@@ -89,7 +88,7 @@ async fn validator_of(
     }
     let (schema, set) = stream.typed_schema(&*port).await?;
     // Older rules do not compare the values of keys.
-    let rules = newest_rules(&StreamPort(Arc::clone(&port), job)).await?;
+    let rules = requests::rules(&*port, job).await?;
     if rules < Rules::V3 {
         streams::put_schemas(&*port, job, set.saturating_add(1), schema.files).await?;
         return Err(Error::stale());

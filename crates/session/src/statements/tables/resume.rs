@@ -31,12 +31,7 @@ pub(crate) async fn resume(run: &mut Run<'_>, job: JobId) -> Result<Answer, Erro
     crate::runner::rejects::check(&done.receipt, run.cx.env.max_rejects)?;
     if job.is_load() {
         let mut table = Table { name: plan.name().to_owned(), ..Table::default() };
-        return answer_of_load(
-            run.cx,
-            &mut table,
-            &done,
-            PartId::of(job).is_none_or(|id| id.creates),
-        );
+        return answer_of_load(run.cx, &mut table, &done, job.creates_table());
     }
     let (write, new) = (resumable(job, &plan)?, done.loaded()?);
     let mut attempts = Attempts::new(true);

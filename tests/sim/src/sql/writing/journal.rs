@@ -142,7 +142,7 @@ impl Journal {
             ClientRequest::Catalog(request) if !self.unanswered.contains(request) => {
                 self.unanswered.push(request.clone());
             }
-            ClientRequest::SubmitUnder(_, spec) if spec.job.is_load() => {
+            ClientRequest::Submit(_, spec) if spec.job.is_load() => {
                 self.loads.entry(spec.job).or_default();
             }
             ClientRequest::EndTable { job, batches, .. } if job.is_load() => {

@@ -363,7 +363,8 @@ impl Analyst {
                 StreamRequest::View(ViewRequest::Drop(self.views[*view].id()))
             }
             Some(Step::Pages(paging)) => {
-                StreamRequest::View(ViewRequest::Page(paging.request.clone()))
+                let page = paging.request.clone();
+                StreamRequest::View(ViewRequest::Page { page, is_filtered: true, columns: None })
             }
             Some(Step::Snapshot) => {
                 // A repeated request is the same query.
