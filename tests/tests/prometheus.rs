@@ -30,9 +30,7 @@ const METERS: &str = concat!(
 const CALLS: [(&str, &str, &[&str]); 8] = [
     (FIGURES, "sheet.one(", &[""]),
     (FIGURES, "sheet.set(", &[""]),
-    (FIGURES, "sheet.real(", &[""]),
     (FIGURES, "sheet.count(", &["_total"]),
-    (FIGURES, "sheet.real_count(", &["_total"]),
     (FIGURES, "sheet.histogram(", &HISTOGRAM),
     (METERS, "registry.register(", &["_total"]),
     (METERS, "registry.register_with_unit(", &[]),

@@ -1,6 +1,5 @@
 //! The status of a stream, as text.
 
-use cortado_protocol::stream::Wait;
 use cortado_report::{Publisher, Stream, View};
 use cortado_stream::parse_time;
 
@@ -125,12 +124,7 @@ fn lines(stream: &Stream) -> Vec<String> {
             grouped(hook.waiting)
         ));
     }
-    if let Some(why) = &stream.waits_for {
-        lines.push(match Wait::of(why) {
-            Wait::For(thing) => format!("it waits: for {thing}"),
-            Wait::Because(cause) => format!("it waits: {cause}"),
-        });
-    }
+    lines.extend(stream.waits_for.iter().map(|why| format!("now: {why}")));
     lines
 }
 

@@ -7,7 +7,7 @@ use cortado_core::coordinator::{Facts, JobLog, StreamLog};
 use cortado_protocol::entry::Entry;
 use cortado_protocol::limits::RESULT_NUMBERS;
 use cortado_protocol::stream::{
-    EndedStatus, Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus, Wait,
+    EndedStatus, Lateness, Publisher, PublisherStatus, Stall, StallCause, StreamStatus,
 };
 use cortado_protocol::{Coverage, Edge, EntryKey, JobId, SlotSet, content_hash};
 
@@ -188,7 +188,7 @@ fn waits_for(
     (log, stream): (&JobLog, &Stream),
     status: &StreamStatus,
 ) -> Option<String> {
-    let wait = |what: &str| Wait::For(what).to_string();
+    let wait = |what: &str| format!("waits for {what}");
     if let Err(reason) = facts.replicas_suffice() {
         return Some(reason.to_string());
     }

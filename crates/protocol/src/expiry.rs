@@ -6,9 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{JobId, NodeId};
-
-const DELETED: &str = "was deleted";
+use crate::NodeId;
 
 /// A member's answer to the proposal to drop a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,23 +33,6 @@ pub enum Reason {
     Expired,
     /// A client deleted it after it had ended.
     Deleted,
-}
-
-impl Reason {
-    /// A sentence about the job.
-    #[must_use]
-    pub fn tell(self, job: JobId) -> String {
-        match self {
-            Self::Expired => format!("job {job} is gone: its time to live is over"),
-            Self::Deleted => format!("job {job} {DELETED}"),
-        }
-    }
-
-    /// Whether a message begins with the sentence of [`Reason::Deleted`].
-    #[must_use]
-    pub fn is_deletion(message: &str) -> bool {
-        message.splitn(3, ' ').nth(2).is_some_and(|rest| rest.starts_with(DELETED))
-    }
 }
 
 /// The members that agreed to drop a job: the proof that it is gone for good.

@@ -27,7 +27,7 @@ pub use late::{Lateness, RetirementHold};
 pub use place::Place;
 pub use rows::{Cursor, GOES_ON, Row, RowPages};
 pub use seed::WebhookSeed;
-pub use stall::{Stall, StallCause, Wait};
+pub use stall::{Stall, StallCause};
 pub use vacuum::{LetterFilter, Vacuum, Vacuumed};
 
 pub use crate::late_times::{LateSpan, LateTimes};

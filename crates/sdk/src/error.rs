@@ -170,11 +170,11 @@ impl Error {
         let job = status.job;
         match &status.state {
             JobState::Failed { message } => {
-                let why = Diagnostic::decode_end(message);
+                let why = Diagnostic::decode(message);
                 Some(Self::Ended(why.reworded(|why| format!("job {job} failed: {why}"))))
             }
             JobState::Cancelled => {
-                Some(Self::Ended(Diagnostic::cancelled(format!("job {job} was cancelled"))))
+                Some(Self::Ended(SqlState::CANCELLED.with(format!("job {job} was cancelled"))))
             }
             _ => None,
         }
@@ -205,15 +205,15 @@ impl From<CompileError> for Error {
 
 impl From<ClientError> for Error {
     fn from(ClientError { kind, message }: ClientError) -> Self {
-        let why = || Diagnostic::decode(&message);
-        match kind {
-            ErrorKind::BadInput => Self::BadInput(why()),
-            ErrorKind::Forbidden => Self::Forbidden(why()),
-            ErrorKind::Conflict => Self::Conflict(why()),
-            ErrorKind::NotFound => Self::NotFound(why()),
-            ErrorKind::Unavailable => Self::Unreachable(why()),
-            ErrorKind::Ended => Self::Ended(Diagnostic::decode_end(&message)),
-        }
+        let variant = match kind {
+            ErrorKind::BadInput => Self::BadInput,
+            ErrorKind::Forbidden => Self::Forbidden,
+            ErrorKind::Conflict => Self::Conflict,
+            ErrorKind::NotFound => Self::NotFound,
+            ErrorKind::Unavailable => Self::Unreachable,
+            ErrorKind::Ended => Self::Ended,
+        };
+        variant(Diagnostic::decode(&message))
     }
 }
 

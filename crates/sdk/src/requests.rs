@@ -7,7 +7,6 @@ use bytes::Bytes;
 use cortado_dataset::Known;
 use cortado_protocol::catalog::{CatalogRequest, Note};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
-use cortado_protocol::expiry::Reason;
 use cortado_protocol::job::{JobSpec, JobState, JobStatus};
 use cortado_protocol::limits::NUMBERS;
 use cortado_protocol::listing::{JobRow, Listing};
@@ -181,7 +180,8 @@ pub async fn await_done(
 }
 
 /// Asks for a job that was acknowledged, and therefore exists. A node that denies that may have joined during a
-/// partition and not know the job yet. It is asked again for the caller's patience, unless it knows of a deletion.
+/// partition and not know the job yet. It is asked again for the caller's patience, unless it knows of a deletion,
+/// which it says with a code.
 pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
     cluster: &dyn Requests,
     ask: impl Fn() -> F,
@@ -190,7 +190,7 @@ pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
     loop {
         match ask().await {
             Err(Error::NotFound(why))
-                if !Reason::is_deletion(&why.message) && since.elapsed() < cluster.patience() => {}
+                if why.code.is_none() && since.elapsed() < cluster.patience() => {}
             answer => return answer,
         }
         sleep(AGAIN_AFTER).await;

@@ -5,7 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_protocol::JobId;
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::{Error, Reply, Requests};
 

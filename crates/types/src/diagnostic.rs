@@ -1,7 +1,7 @@
 //! A message for people, beside the SQLSTATE for programs.
 //!
-//! Some released fields have only a text for both: a node's refusal, and the stored reason of a failed job.
-//! There the code is a suffix. This module alone writes and reads that suffix.
+//! A node's refusal and the stored reason of a failed job are one text: the message, perhaps some values of a row,
+//! and the code as a suffix. This module alone takes such a text apart.
 
 use std::fmt;
 
@@ -9,34 +9,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::SqlState;
 
-/// What stands before the code in a released text.
+/// What stands before the code.
 const SUFFIX: &str = " (SQLSTATE ";
-/// How a released text ends that says that a job was cancelled.
-const CANCELLED: &str = "was cancelled";
+/// What stands before the values of a row.
+const ROW: &str = " for a row with ";
 
-/// What has gone wrong. It is displayed and serialized as a released text.
+/// What has gone wrong. It is displayed and serialized as one text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(into = "String", from = "Released")]
+#[serde(into = "String", from = "Encoded")]
 pub struct Diagnostic {
     /// What happened and what to do, as a sentence.
     pub message: String,
     /// The code, if it says more than the kind of the error.
     pub code: Option<SqlState>,
-    /// Whether the released text has no suffix.
-    is_plain: bool,
 }
 
 #[derive(Deserialize)]
-struct Released(String);
+struct Encoded(String);
 
 impl Diagnostic {
-    /// Says that a job was cancelled. Its released text has no suffix.
-    #[must_use]
-    pub fn cancelled(message: impl Into<String>) -> Self {
-        Self { message: message.into(), code: Some(SqlState::CANCELLED), is_plain: true }
-    }
-
-    /// Reads a released text.
+    /// Reads what it displays.
     #[must_use]
     pub fn decode(text: &str) -> Self {
         let parts = text.strip_suffix(')').and_then(|text| text.rsplit_once(SUFFIX));
@@ -44,10 +36,16 @@ impl Diagnostic {
         coded.unwrap_or_else(|| text.into())
     }
 
-    /// Reads a released text that says why a job has ended.
+    /// The end of a message that quotes a row: ` for a row with a = 1, b = 'x'`, or nothing without values.
     #[must_use]
-    pub fn decode_end(text: &str) -> Self {
-        if text.ends_with(CANCELLED) { Self::cancelled(text) } else { Self::decode(text) }
+    pub fn quoting(values: &[String]) -> String {
+        if values.is_empty() { String::new() } else { format!("{ROW}{}", values.join(", ")) }
+    }
+
+    /// The message without that end, if it has one.
+    #[must_use]
+    pub fn without_row(&self) -> Option<&str> {
+        Some(self.message.split_once(ROW)?.0)
     }
 
     /// The same code with other words.
@@ -60,15 +58,15 @@ impl Diagnostic {
 impl SqlState {
     /// A message with this code.
     pub fn with(self, message: impl Into<String>) -> Diagnostic {
-        Diagnostic { message: message.into(), code: Some(self), is_plain: false }
+        Diagnostic { message: message.into(), code: Some(self) }
     }
 
-    /// A released text that ends with this code.
+    /// A text that ends with this code.
     pub fn tag(self, message: impl fmt::Display) -> String {
         self.with(message.to_string()).into()
     }
 
-    /// The code at the end of a released text, such as the message of a failed job.
+    /// The code at the end of a text, such as the message of a failed job.
     pub fn of_message(message: &str) -> Option<Self> {
         Diagnostic::decode(message).code
     }
@@ -76,7 +74,7 @@ impl SqlState {
 
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.code.filter(|_| !self.is_plain) {
+        match self.code {
             Some(code) => write!(f, "{}{SUFFIX}{code})", self.message),
             None => f.write_str(&self.message),
         }
@@ -85,7 +83,7 @@ impl fmt::Display for Diagnostic {
 
 impl From<String> for Diagnostic {
     fn from(message: String) -> Self {
-        Self { message, code: None, is_plain: false }
+        Self { message, code: None }
     }
 }
 
@@ -95,8 +93,8 @@ impl From<&str> for Diagnostic {
     }
 }
 
-impl From<Released> for Diagnostic {
-    fn from(Released(text): Released) -> Self {
+impl From<Encoded> for Diagnostic {
+    fn from(Encoded(text): Encoded) -> Self {
         Self::decode(&text)
     }
 }
@@ -121,8 +119,15 @@ mod tests {
         for text in ["", "no code", "(SQLSTATE 40001)", "short (SQLSTATE 4000)"] {
             assert_eq!(Diagnostic::decode(text), text.into());
         }
-        let cancelled = Diagnostic::decode_end("the job was cancelled");
-        assert_eq!(cancelled.code, Some(SqlState::CANCELLED));
-        assert_eq!(cancelled.to_string(), "the job was cancelled");
+    }
+
+    #[test]
+    fn a_quoted_row_can_be_left_out() {
+        let row = Diagnostic::quoting(&["a = 1".to_owned(), format!("b = '{ROW}'")]);
+        assert_eq!(Diagnostic::from(format!("too long{row}")).without_row(), Some("too long"));
+        assert_eq!(
+            Diagnostic::from(format!("too long{}", Diagnostic::quoting(&[]))).without_row(),
+            None
+        );
     }
 }

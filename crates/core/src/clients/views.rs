@@ -60,7 +60,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
     let overdue = away.map(|away| Overdue { jobs: expiry::overdue(facts, works), away });
     let overdue = overdue.filter(|overdue| overdue.jobs > 0);
     let terms = |node: &NodeId| Some((*node, facts.agreement.terms(*node)?.clone()));
-    let others = facts.peers.pg_addrs.iter().filter(|(node, _)| **node != config.node);
+    let others = facts.peers.pg_addrs.iter().filter(|(node, _)| *node != config.node);
     let pg_addrs = others.map(|(node, addr)| (*node, *addr)).chain([(config.node, config.pg_addr)]);
     ClusterView {
         cluster: config.cluster.clone(),

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cortado_engine::sql::SqlState;
 use cortado_engine::sql::{Hosted, Load, StoredTable, StreamTable, ViewTable};
 use cortado_engine::stages::{Source, Stages};
 use cortado_engine::{Budget, Layout, Plan};
@@ -273,17 +274,23 @@ pub(crate) const SEALED: &str =
 
 /// Why a batch of a job that is done is refused.
 pub(crate) const DONE: &str = "the job is done";
-/// The same for one that was cancelled.
-pub(crate) const CANCELLED: &str = "the job was cancelled";
 
-/// Why nothing of a job that was dropped is taken any more.
+/// The same for one that was cancelled.
+pub(crate) fn cancelled() -> ClientError {
+    ClientError::ended(SqlState::CANCELLED.tag("the job was cancelled"))
+}
+
+/// Why nothing of a job that was dropped is taken any more. The code tells a deletion from a job that is only unknown here.
 pub(crate) fn dropped(job: JobId, reason: Reason) -> ClientError {
-    let mut message = reason.tell(job);
-    if job.is_load() && reason == Reason::Deleted {
-        message += ", by `cortado delete` or by a statement that has dropped, replaced or rewritten its \
-                    table. A load that was unfinished then has stored nothing";
-    }
-    ClientError::not_found(message)
+    let deleted = |how| SqlState::UNDEFINED_OBJECT.tag(format!("job {job} was deleted{how}"));
+    ClientError::not_found(match reason {
+        Reason::Expired => format!("job {job} is gone: its time to live is over"),
+        Reason::Deleted if job.is_load() => deleted(
+            ", by `cortado delete` or by a statement that has dropped, replaced or rewritten its \
+             table. A load that was unfinished then has stored nothing",
+        ),
+        Reason::Deleted => deleted(""),
+    })
 }
 
 /// A sign of life.
@@ -583,7 +590,7 @@ impl JobLog {
         match self.manifest() {
             Some(Manifest::Done { .. }) => ended(DONE),
             Some(Manifest::Failed { message }) => ended(message),
-            None if self.cancelled => ended(CANCELLED),
+            None if self.cancelled => Some(cancelled()),
             None => self.verdict().and_then(|message| ended(&message)),
         }
     }

@@ -22,7 +22,6 @@ use bytes::Bytes;
 use cortado_engine::Budget;
 use cortado_engine::stages::{Computed, Merged};
 use cortado_protocol::entry::EntryHead;
-use cortado_protocol::frame::FrameError;
 use cortado_protocol::job::JobSpec;
 use cortado_protocol::peer::{self, EdgeCoverage, PeerMessage, ShardMessage, Work};
 use cortado_protocol::stage::{Producer, StageMessage, Starvation};

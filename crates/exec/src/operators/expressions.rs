@@ -8,7 +8,7 @@ use cortado_expr::{Evaluation, NodeId, Op, Parameters, Program, fuel};
 use cortado_logical::{ColumnId, Scalars};
 use cortado_types::batch::{Batch, Column, ERROR, Values};
 use cortado_types::budget::mebi;
-use cortado_types::{Field, PARTS, PRINTED_BYTES};
+use cortado_types::{Diagnostic, Field, PARTS, PRINTED_BYTES};
 
 use crate::chunk::{COPY_BYTES, Chunk, ROW_BYTES, Vector};
 use crate::error::FinalError;
@@ -239,5 +239,5 @@ pub(crate) fn example<'c>(
         }
     };
     let values: Vec<_> = columns.take(8).map(value).collect();
-    if values.is_empty() { String::new() } else { format!(" for a row with {}", values.join(", ")) }
+    Diagnostic::quoting(&values)
 }

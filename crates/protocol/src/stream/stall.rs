@@ -54,31 +54,3 @@ impl StallCause {
         }
     }
 }
-
-/// The sentence in which a status says what a stream waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait<'s> {
-    /// It waits for this thing.
-    For(&'s str),
-    /// Any other cause, as a sentence.
-    Because(&'s str),
-}
-
-impl<'s> Wait<'s> {
-    const FOR: &'static str = "waits for ";
-
-    /// Decodes the sentence, which is all that travels.
-    #[must_use]
-    pub fn of(sentence: &'s str) -> Self {
-        sentence.strip_prefix(Self::FOR).map_or(Self::Because(sentence), Self::For)
-    }
-}
-
-impl std::fmt::Display for Wait<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::For(thing) => write!(f, "{}{thing}", Self::FOR),
-            Self::Because(sentence) => f.write_str(sentence),
-        }
-    }
-}

@@ -37,14 +37,13 @@ fn node_id() -> NodeId {
 
 fn running() -> ClientResponse {
     let (owner, plan, tables, stages, waits_for, manifest) = Default::default();
-    let (job, state, coordinator, home) = (JOB, JobState::Running, node_id(), node_id());
+    let (job, state, coordinator) = (JOB, JobState::Running, node_id());
     ClientResponse::Status(JobStatus {
         job,
         owner,
         plan,
         state,
         coordinator,
-        home,
         tables,
         stages,
         waits_for,

@@ -12,7 +12,6 @@ pub(crate) enum Failure {
     Conflict(Diagnostic),
     NotFound(Diagnostic),
     Ended(Diagnostic),
-    Cancelled(String),
     Incomplete(Diagnostic),
     Unreachable(Diagnostic),
 }
@@ -31,9 +30,6 @@ impl From<&Error> for Failure {
             Error::Forbidden(_) => Self::Forbidden(why),
             Error::Conflict(_) => Self::Conflict(why),
             Error::NotFound(_) => Self::NotFound(why),
-            Error::Ended(_) if why == Diagnostic::cancelled(&why.message) => {
-                Self::Cancelled(why.message)
-            }
             Error::Ended(_) => Self::Ended(why),
             Error::Incomplete(_) => Self::Incomplete(why),
             Error::Unreachable(_) => Self::Unreachable(why),
@@ -53,7 +49,6 @@ impl From<Failure> for Error {
             Failure::Conflict(why) => Self::Conflict(why),
             Failure::NotFound(why) => Self::NotFound(why),
             Failure::Ended(why) => Self::Ended(why),
-            Failure::Cancelled(why) => Self::Ended(Diagnostic::cancelled(why)),
             Failure::Incomplete(why) => Self::Incomplete(why),
             Failure::Unreachable(why) => Self::Unreachable(why),
         }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cortado_engine::sql::Diagnostic;
+use cortado_engine::sql::SqlState;
 use cortado_engine::{Block, Scratch, ScratchError, ScratchFile, Spool, steps};
 use cortado_sdk::Error;
 use tokio::time::Instant;
@@ -108,7 +108,7 @@ impl TemporaryFiles {
 }
 
 fn cancelled() -> Error {
-    Error::Ended(Diagnostic::cancelled("the query was cancelled"))
+    Error::Ended(SqlState::CANCELLED.with("the query was cancelled"))
 }
 
 fn no_folder(error: &io::Error) -> ScratchError {

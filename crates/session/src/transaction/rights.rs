@@ -164,8 +164,8 @@ impl Transaction {
             .iter()
             .any(|start| code.to_string().starts_with(start));
         let censor = |why: Diagnostic| {
-            let cause = match (code, why.message.split_once(" for a row with ")) {
-                (SqlState::NOT_NULL | SqlState::CHECK | SqlState::LIMIT, Some((cause, _))) => cause,
+            let cause = match (code, why.without_row()) {
+                (SqlState::NOT_NULL | SqlState::CHECK | SqlState::LIMIT, Some(cause)) => cause,
                 (SqlState::LIMIT, None) => return why,
                 (SqlState::UNIQUE, _) => "two rows would have the same key",
                 (SqlState::FOREIGN_KEY, _) => "a foreign key would be violated",

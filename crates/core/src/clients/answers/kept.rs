@@ -9,7 +9,7 @@ use cortado_protocol::{EntryKey, JobId, META_SLOT, frame};
 use super::reply::damaged;
 use super::{Answers, JobRequest, Next, respond};
 use crate::facts::Facts;
-use crate::jobs::log::{CANCELLED, DONE};
+use crate::jobs::log::{DONE, cancelled};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::jobs::task::TaskOutput;
 use crate::outbox::Outbox;
@@ -92,7 +92,7 @@ fn response(
         (_, Some(Manifest::Failed { message })) => {
             return Err(ClientError::ended(message));
         }
-        (_, None) => return Err(ClientError::ended(CANCELLED)),
+        (_, None) => return Err(cancelled()),
     };
     Ok((response, Bytes::new()))
 }

@@ -5,9 +5,7 @@ use cortado_engine::sql::rows_stay;
 use cortado_protocol::JobId;
 use cortado_protocol::client::ClientError;
 use cortado_protocol::job::Manifest;
-use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Right};
-use cortado_protocol::table::LoadId;
 
 use crate::facts::Facts;
 

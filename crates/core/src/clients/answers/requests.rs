@@ -12,7 +12,7 @@ use cortado_protocol::limits::{BATCHES, JOBS_PER_ANSWER};
 use cortado_protocol::rights::{Caller, Right};
 use cortado_protocol::stream::StreamRequest;
 use cortado_protocol::view::ViewRequest;
-use cortado_protocol::{Edge, JobId, Rules, SlotSet};
+use cortado_protocol::{Edge, JobId, SlotSet};
 
 use super::catch_up::{finds_all, not_found};
 use super::reply::answer_spec;

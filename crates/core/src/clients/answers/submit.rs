@@ -8,7 +8,6 @@ use cortado_engine::Budget;
 use cortado_protocol::client::{ClientError, ClientRequest, ErrorKind};
 use cortado_protocol::job::{JobEntry, JobSpec};
 use cortado_protocol::limits::NAME_BYTES;
-use cortado_protocol::part::PartId;
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{JobId, Rules};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::peer::{Admission, PeerMessage, PlaceWish};
-use cortado_protocol::{JobId, NodeId, Rules, frame};
+use cortado_protocol::{JobId, NodeId, frame};
 
 use super::active_job::ActiveJob;
 use super::{Coordination, Next};

@@ -296,7 +296,7 @@ fn a_mapper_is_answered_once_the_job_has_a_place_and_a_running_job_keeps_its_own
     bench.admit(0);
     bench.admit(5);
     ask(&mut bench);
-    assert_eq!(answers(&mut bench), [(node("b"), Admission::Running(Rules::V1))]);
+    assert_eq!(answers(&mut bench), [(node("b"), Admission::Running(cortado_protocol::Rules::V1))]);
 }
 
 #[test]

@@ -10,7 +10,6 @@ use cortado_engine::blocks::Written;
 use cortado_engine::sql::{Settings, StoredColumn, Write};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Fate, Keys, ObjectKind};
-use cortado_protocol::part::PartId;
 use cortado_protocol::rights::Right;
 use cortado_sdk::Error;
 use serde::Deserialize;
