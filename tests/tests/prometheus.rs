@@ -27,7 +27,7 @@ const METERS: &str = concat!(
 );
 
 /// Calls that give a metric, and the suffixes that its name gets.
-const CALLS: [(&str, &str, &[&str]); 8] = [
+const CALLS: [(&str, &str, &[&str]); 6] = [
     (FIGURES, "sheet.one(", &[""]),
     (FIGURES, "sheet.set(", &[""]),
     (FIGURES, "sheet.count(", &["_total"]),

@@ -148,7 +148,6 @@ impl Observer for ProgressBar {
     fn note(&self, progress: Progress<'_>) {
         let mut state = lock(&self.state);
         match progress {
-            Progress::Job(_) => {}
             Progress::Upload { total_bytes, resumed_bytes } => {
                 state.total_bytes = total_bytes;
                 state.began = Instant::now();

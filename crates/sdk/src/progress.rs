@@ -2,14 +2,11 @@
 
 use std::time::Duration;
 
-use cortado_protocol::JobId;
 use cortado_protocol::job::JobStatus;
 
 /// A step of the progress.
 #[derive(Clone, Debug)]
 pub enum Progress<'a> {
-    /// The job's id; always reported first.
-    Job(JobId),
     /// The upload starts or continues.
     Upload {
         /// Bytes of all files.

@@ -173,7 +173,8 @@ impl Jobs {
 
     /// The proposer, if this node has agreed that the job is over and knows no outcome yet.
     pub(crate) fn closed_by(&self, job: JobId) -> Option<NodeId> {
-        self.agreements().find(|agreed| agreed.job == job).map(|agreed| agreed.by)
+        let at = self.agreed.partition_point(|agreed| agreed.job < job);
+        self.agreed.get(at).filter(|agreed| agreed.job == job).map(|agreed| agreed.by)
     }
 
     /// Takes back what was agreed to; returns whether there was anything.

@@ -135,7 +135,7 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
-    let creates_table = job.is_load() && job.creates_table();
+    let creates_table = LoadId::of(job).is_some() || job.is_load() && job.creates_table();
     if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
         check_outside_of_schemas(facts, &spec.plan_name)?;
     }
