@@ -7,7 +7,8 @@
 //! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
 //! and the batches behind the gap count.
 //!
-//! Invariant: a query that has passed the barrier is in no round, and only such queries are in `passed`.
+//! A *round* here is one question to all members. A query has *passed* once it knows which batches it needs.
+//! Invariant: such a query is in no round. `passed` has those of them that have timed out, for their retries.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -102,7 +103,7 @@ pub(super) struct Queries {
     /// Overdue queries that had passed the barrier, oldest first. Their clients ask again.
     passed: VecDeque<Query>,
     round: Round,
-    /// The last mark of each member.
+    /// Each member's last boot and count of handoffs. If its next answer has the same, no copy has left it meanwhile.
     marks: BTreeMap<NodeId, HandoffMark>,
     /// The first batch of each publisher that queries have waited for, and since when.
     gaps: BTreeMap<Edge, (u64, Duration)>,

@@ -227,7 +227,7 @@ impl Streams {
         self.drive(facts, out, job)
     }
 
-    /// A member is about to vouch again: the quorums that are still open begin again.
+    /// A refilled member is about to count for quorums again, so those that are still open begin again.
     pub(crate) fn count_again(&mut self, facts: &Facts) {
         for stream in self.all.values_mut() {
             stream.queries.count_again();
@@ -474,7 +474,7 @@ fn is_manifest(key: EntryKey) -> bool {
     key.edge == Edge::JOB && key.number == JobEntry::MANIFEST
 }
 
-/// The manifest of a stream that has ended. It names no result: several coordinators may write it, so it has
+/// The job's manifest, which ends a stream. It names no result: several coordinators may write it, so it has
 /// nothing in which they could differ. The outputs and the summaries are entries of their own.
 fn manifest(job: JobId) -> Entry {
     let (files, tables) = (Vec::new(), Vec::new());
@@ -547,8 +547,8 @@ impl Stream {
         batch
     }
 
-    /// Whether the stream can end now. A window that came too late to be published first waits for
-    /// its checkpoint.
+    /// Whether the stream is stopping, all publishers have ended, and nothing waits to be published. A changed window
+    /// that the members have promised to retire can't be published, so it holds the end until its checkpoint.
     fn may_close(&self, log: &StreamLog) -> bool {
         log.stopping && self.state.have_ended(log) && self.state.is_settled()
     }

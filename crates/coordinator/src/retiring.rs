@@ -206,8 +206,8 @@ impl Stream {
             && self.state.retires_before(log, &self.plan, own) > self.state.retired_ms()
     }
 
-    /// Whether a ballot may pass the ends of kept windows. The rows of views claim [the last ballot](Self::row_ballot)
-    /// instead of their windows, so a promise freezes none of these.
+    /// Whether a ballot may be later than the time of the retirement. The rows of views are stamped with
+    /// [the last ballot](Self::row_ballot), and not with their windows' times, so a promise freezes no kept window.
     fn has_free_ballots(&self) -> bool {
         self.plan.has_columns()
     }
@@ -289,7 +289,7 @@ impl Stream {
     }
 }
 
-/// Whether a retirement would have to raise a fence, and can't.
+/// Whether a retirement must wait, because the catalog can't be told now to refuse commits into its windows.
 fn lacks_catalog(facts: &Facts, log: &StreamLog) -> bool {
     outbox::exists(log) && !facts.catalog_takes_changes()
 }

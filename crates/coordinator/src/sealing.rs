@@ -3,10 +3,11 @@
 //! A publisher may be gone while a batch in the middle is missing, which was never acknowledged: then
 //! the batches behind it would never count. Or the stream is to end, and a publisher has not sent its
 //! last batch. Then the coordinator asks all known members to take no new batch of this publisher. Once
-//! a quorum has promised, no batch is acknowledged any more, and one of them holds each part of each acknowledged
-//! one. A batch that they lack in some slot never counts. Every other one is copied to W owners of each slot and
-//! counts. The members agree on the result (`crates/core/src/streams/vote.rs`), and it becomes an entry of the job log. With that the publisher has ended. When it comes
-//! back, it opens the next generation and sends the batches that do not count.
+//! a quorum has promised, no batch can be acknowledged any more. That quorum overlaps every write quorum, so it has a
+//! copy of each slot of each acknowledged batch. A batch of which it lacks a slot is void. Every other batch is copied
+//! to W owners of each slot, and counts. The members agree on the result (`crates/core/src/streams/vote.rs`), and it
+//! becomes an entry of the job log. With that the publisher has ended. When it comes back, it opens the next
+//! generation and sends the batches that do not count.
 //!
 //! Sealing also decides about batches that lost all copies of some slot, because more disks failed than the
 //! cluster can bear: their windows can't be folded.
@@ -25,9 +26,9 @@ use super::state::State;
 use super::stream::{Step, Stream};
 use crate::outbox;
 
-/// A statement that has been silent for so long is taken back. Other corrections wait for it meanwhile.
+/// An earlier release's statement of SQL is sealed without its batches after this silence. New statements wait for that.
 const STATEMENT_SILENCE_MS: u64 = 15_000;
-/// With more publishers, those are sealed that have vanished and whose batches are in parts.
+/// Above this number of publishers, one that has vanished is sealed early, once its batches are compacted.
 const CROWD: usize = 2_048;
 
 impl Stream {
@@ -96,7 +97,8 @@ impl Stream {
                 if edge.is_old_statement() && !whole.contains(0) && self.state.read_of(edge) == 0 {
                     whole = Coverage::default();
                 }
-                // The same holds for the commits that a recovery of the catalog has lost.
+                // A recovered catalog may have lost commits. Beyond what it knows and what was read here, batches count
+                // only up to the first gap, so that none counts without those before it.
                 if edge.is_outbox() {
                     let end = outbox::end(facts, job).filter(|end| end.edge == edge);
                     let known = end.map_or(0, |end| end.number);

@@ -23,7 +23,8 @@ use super::{Source, State};
 const SEALS: usize = 4_096;
 
 impl State {
-    /// The checkpoint that retires the windows that end by a time. Everything that was published of them was read.
+    /// The checkpoint that retires the windows that end by `before_ms`, whose published revisions must all have been
+    /// read. The caller then puts its ballot in the place of that time.
     /// `generation` is the lowest one of new publishers, if all members have promised that.
     pub(crate) fn next_checkpoint(
         &self,

@@ -1,7 +1,7 @@
 //! Takes in the rounds that were published, by this coordinator or another one.
 //!
-//! Two coordinators may publish a window with the same revision. Coordinators and readers compare the revisions
-//! first, and then the cuts. If the winning row lacks batches, the window is published again.
+//! A row's revision grows with its cut, so two coordinators may publish one revision from different cuts. Coordinators
+//! and readers then compare the cuts. If the winning row lacks batches, the window is published again.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use super::State;
 use super::windows::PublishedIn;
 
 impl State {
-    /// Adds a published round. Its checkpoint counts at once; the rest only in the order of its edge.
+    /// Applies a published round, if it is the next one of its edge. A newer checkpoint takes effect also out of order,
+    /// because the rounds before it may be dropped already.
     pub(crate) fn published(&mut self, now: Duration, plan: &StreamPlan, round: PublishedBatch) {
         let PublishedBatch { edge, numbers, mut batch } = round;
         let (first, last) = numbers.into_inner();
@@ -101,7 +102,7 @@ impl State {
         }
     }
 
-    /// Some rounds are not read before their last entries are here.
+    /// Notes where each of these incomplete rounds ends, so that it is read again only once all its entries are here.
     pub(crate) fn await_entries(&mut self, rounds: &[Unfinished]) {
         self.unfinished.extend(rounds.iter().map(|round| ((round.edge, round.first), round.last)));
     }
@@ -116,7 +117,7 @@ impl State {
         Some(self.read_of(edge)).filter(|first| self.unfinished.contains_key(&(edge, *first)))
     }
 
-    /// The rounds that nobody reads.
+    /// How far the checkpoint's author had read each edge. It makes the later rounds void that revise a retired window.
     pub(crate) fn fence(&self) -> Option<Arc<Fence>> {
         self.fence.clone()
     }
