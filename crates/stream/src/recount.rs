@@ -2,7 +2,7 @@
 //! the facts, deltas and folds of the first count. Published rows are compared with it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use cortado_protocol::epochs::Arrival;
 use cortado_protocol::stream::{Place, StoredEvent};
@@ -265,13 +265,20 @@ impl Window {
 pub struct Recounted<'p>(Recount<'p>);
 
 impl Recounted<'_> {
-    /// The events of a window that a cut includes. Copies are adjacent, and the counted one is first, if one
-    /// counts, because events are sorted by their ranks.
-    fn seen(&self, key: WindowKey, cut: &Cut) -> impl Iterator<Item = &Seen> {
+    /// The events of a window that a cut includes, with these hashes of ids. Copies are adjacent, and the counted one
+    /// is first, if one counts, because events are sorted by their ranks.
+    fn seen(
+        &self,
+        key: WindowKey,
+        ids: RangeInclusive<u128>,
+        cut: &Cut,
+    ) -> impl Iterator<Item = &Seen> {
         let all = &self.0.seen;
-        let from = all.partition_point(|seen| seen.window < key);
-        let of_window = all[from..].iter().take_while(move |seen| seen.window == key);
-        of_window.filter(move |seen| cut.has(seen.event.place.edge, seen.event.place.batch))
+        let from = all.partition_point(|seen| (seen.window, seen.event.id) < (key, *ids.start()));
+        let to = all.partition_point(|seen| (seen.window, seen.event.id) <= (key, *ids.end()));
+        all[from..to]
+            .iter()
+            .filter(move |seen| cut.has(seen.event.place.edge, seen.event.place.batch))
     }
 
     /// The first event of a cut that keeps one from counting. With a horizon, only of another window.
@@ -301,7 +308,7 @@ impl Recounted<'_> {
         let mut window = Window::default();
         // The last id, and the content of its first event.
         let mut first: Option<(u128, u64)> = None;
-        for seen in self.seen(key, cut) {
+        for seen in self.seen(key, 0..=u128::MAX, cut) {
             let Sent { id, rank, content: own, .. } = seen.event;
             let known = first.filter(|(other, _)| *other == id && rank.is_err());
             let original = self.preceding(seen, Some(cut));
@@ -378,8 +385,7 @@ impl Recounted<'_> {
             let mut before: Option<&Seen> = None;
             for start in starts {
                 let Some(row) = windows.get(&(0, start)) else { continue };
-                let mut of_window = self.seen((0, start), &row.cut);
-                let counts = of_window.find(|seen| seen.event.id == *id);
+                let counts = self.seen((0, start), *id..=*id, &row.cut).next();
                 let Some(counts) = counts.filter(|seen| !self.comes_late(seen, &row.cut)) else {
                     continue;
                 };
@@ -457,7 +463,7 @@ impl Recounted<'_> {
         for (key, row) in last_windows(plan, rows).iter().filter(|((kind, _), _)| *kind == 0) {
             // A contradicting event may belong to another metric than the counted one.
             let mut before = None;
-            for seen in self.seen(*key, &row.cut) {
+            for seen in self.seen(*key, 0..=u128::MAX, &row.cut) {
                 if before.replace(seen.event.id) == Some(seen.event.id)
                     || self.comes_late(seen, &row.cut)
                 {
