@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::{Budget, Plan};
-use cortado_protocol::JobId;
-use cortado_protocol::client::{ClientRequest, ClusterView};
+use cortado_protocol::client::ClientRequest;
 use cortado_protocol::job::{JobSpec, JobStatus, TableFiles};
 use cortado_protocol::listing::JobRow;
+use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Requests;
 use cortado_sdk::requests::{self, status_after};
 pub(crate) use cortado_sdk::requests::{spec, status};
@@ -104,7 +104,7 @@ pub async fn submit(
     source: &PlanSource,
     tables: Vec<TableFiles>,
 ) -> Result<JobSpec, Error> {
-    let (ClusterView { slots, .. }, rules) = cluster.terms().await?;
+    let (slots, rules) = (cluster.formed_view().await?.slots, Rules::NEWEST);
     source.plan.clone().under(rules).check_rules().map_err(Error::bad_input)?;
     let spec = JobSpec {
         job,

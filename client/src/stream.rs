@@ -218,7 +218,7 @@ pub(crate) async fn schema_set(
     job: JobId,
     plan: &StreamPlan,
 ) -> Result<SchemaSet, Error> {
-    let (_, files) = schemas(cluster, job).await?;
+    let files = schemas(cluster, job).await?.files;
     let rules = requests::rules_to_follow(cluster, job).await?;
     SchemaSet::compile(plan, &files, rules).map_err(|error| Error::bad_input(error.to_string()))
 }

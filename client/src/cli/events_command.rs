@@ -7,8 +7,8 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::stream::{Cursor, LetterFilter, StreamRequest};
 use cortado_protocol::{JobId, Rules};
 use cortado_report::{MetricFilter, News, Stream, latest_metrics, text_of};
-use cortado_sdk::requests::{self, Requests, change_stream};
-use cortado_sdk::streams::{self, NewStream, Started, open_publishers};
+use cortado_sdk::requests::{Requests, change_stream};
+use cortado_sdk::streams::{self, NewStream, Schemas, Started, open_publishers};
 use serde_json::{Value, json};
 
 use super::args::{AuditArguments, DeadCommand, EventsArguments, EventsCommand};
@@ -147,7 +147,7 @@ async fn start(
         }
     };
     if !new && !regions.is_empty() {
-        let (set, mut schemas) = streams::schemas(cluster, job).await?;
+        let Schemas { set, files: mut schemas, .. } = streams::schemas(cluster, job).await?;
         if stream::allow_regions(&mut schemas, regions)? {
             streams::put_schemas(cluster, job, set + 1, schemas).await?;
         }
@@ -160,17 +160,15 @@ async fn start(
     })
 }
 
-/// Gives a stream the newest rules that all members have: puts its schemas in force again, as the next set.
+/// Gives a stream the newest rules: puts its schemas in force again, as the next set.
 /// Batches that name an earlier set keep its rules. Returns the rules, and the new set if one was needed.
 async fn upgrade(cluster: &Cluster, job: JobId) -> Result<(Rules, Option<u32>), Error> {
-    let (set, files) = streams::schemas(cluster, job).await?;
-    let (_, newest) = cluster.terms().await?;
-    let present = requests::rules(cluster, job).await?;
-    if present >= newest {
-        return Ok((present, None));
+    let Schemas { set, files, rules } = streams::schemas(cluster, job).await?;
+    if rules >= Rules::NEWEST {
+        return Ok((rules, None));
     }
-    change_stream(cluster, job, StreamRequest::PutSchemas(newest, set + 1, files)).await?;
-    Ok((newest, Some(set + 1)))
+    streams::put_schemas(cluster, job, set + 1, files).await?;
+    Ok((Rules::NEWEST, Some(set + 1)))
 }
 
 /// Stops a stream, and says whether it has ended or what it waits for.

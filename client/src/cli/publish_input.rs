@@ -123,7 +123,7 @@ pub(super) async fn convert(
         )));
     }
     let columns =
-        plan.columns_in(&stream::schemas(cluster, job).await?.1).map_err(Error::incomplete)?;
+        plan.columns_in(&stream::schemas(cluster, job).await?.files).map_err(Error::incomplete)?;
     let file =
         NamedTempFile::new().map_err(|source| Error::io("write", &options.temporary, source))?;
     let (mut session, progress) =

@@ -7,6 +7,7 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::peer::StreamNeeds;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{JobId, NodeId, frame};
 
 use super::status::live_status;
@@ -160,9 +161,10 @@ impl StreamCoordinator for Streams {
     ) -> Answer {
         match request {
             // A node that has borrowed the snapshot may not know the stream.
-            StreamRequest::View(request) if request.page().is_some() => {
-                self.page(facts, out, (origin, job), request)
+            StreamRequest::View(ViewRequest::Page { page, is_filtered, columns }) => {
+                self.page(facts, out, (origin, job), page, (is_filtered, columns))
             }
+            StreamRequest::View(ViewRequest::Shards(page)) => self.shards(facts, out, job, &page),
             _ => self
                 .on_request(facts, out, (origin, job), request)
                 .unwrap_or_else(requests::refused),

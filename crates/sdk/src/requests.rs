@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_dataset::Known;
+use cortado_engine::sql::SqlState;
 use cortado_protocol::catalog::{CatalogRequest, Note};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobState, JobStatus};
@@ -59,17 +60,17 @@ pub trait Requests: Send + Sync {
         })
     }
 
-    /// The members once the cluster has formed, and the rules of work that is new now.
+    /// The members, once the cluster has formed.
     ///
     /// # Errors
     /// Like [`Requests::ask`].
-    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+    fn formed_view(&self) -> Reply<'_, ClusterView> {
         Box::pin(async {
             let began = Instant::now();
             loop {
                 let view = self.cluster_view().await?;
                 if view.formed {
-                    return Ok((view, Rules::NEWEST));
+                    return Ok(view);
                 }
                 if began.elapsed() >= self.patience() {
                     let (seen, expected) = (view.members.len(), view.expected_nodes);
@@ -181,7 +182,7 @@ pub async fn await_done(
 
 /// Asks for a job that was acknowledged, and therefore exists. A node that denies that may have joined during a
 /// partition and not know the job yet. It is asked again for the caller's patience, unless it knows of a deletion,
-/// which it says with a code.
+/// which it says with the code 42704.
 pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
     cluster: &dyn Requests,
     ask: impl Fn() -> F,
@@ -190,7 +191,8 @@ pub(crate) async fn for_known_job<T, F: Future<Output = Result<T, Error>>>(
     loop {
         match ask().await {
             Err(Error::NotFound(why))
-                if why.code.is_none() && since.elapsed() < cluster.patience() => {}
+                if why.code != Some(SqlState::UNDEFINED_OBJECT)
+                    && since.elapsed() < cluster.patience() => {}
             answer => return answer,
         }
         sleep(AGAIN_AFTER).await;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::CatalogRequest;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::gaps::{LateGaps, ViewGaps};
@@ -12,6 +11,7 @@ use cortado_protocol::job::{JobSpec, JobState, JobStatus, ListedJob};
 use cortado_protocol::stream::{LetterFilter, Vacuum, Vacuumed};
 use cortado_protocol::stream::{SchemaFile, StreamRequest, StreamResponse, StreamStatus};
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse};
+use cortado_protocol::{JobId, Rules};
 use cortado_report::newest;
 use cortado_stream::StreamPlan;
 use tokio::time::Instant;
@@ -69,7 +69,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
             Err(error) => return Err(error),
         }
     }
-    let (view, rules) = cluster.terms().await?;
+    let view = cluster.formed_view().await?;
     let plan = StreamPlan::parse(new.text).ok();
 
     let job = terms::new_job_id();
@@ -90,7 +90,7 @@ pub async fn start(cluster: &dyn Requests, new: NewStream<'_>) -> Result<Started
     let is_rival = |other: &ListedJob| {
         other.state == JobState::Running && other.job != job && Some(other.job) != before
     };
-    match status_after(cluster, ClientRequest::Submit(rules, spec)).await {
+    match status_after(cluster, ClientRequest::Submit(Rules::NEWEST, spec)).await {
         Err(taken) if taken.code() == SqlState::DUPLICATE_TABLE => {
             let other = find(cluster, new.name).await?.filter(is_rival).ok_or(taken)?;
             return adopt(cluster, other.job, new).await;
@@ -210,7 +210,7 @@ pub async fn confirm_first_set(cluster: &dyn Requests, job: JobId) -> Result<boo
         return Ok(status.schema_set.is_some());
     }
     let repeated = async {
-        let (set, files) = schemas(cluster, job).await?;
+        let Schemas { set, files, .. } = schemas(cluster, job).await?;
         put_schemas(cluster, job, set, files).await
     };
     match repeated.await {
@@ -221,7 +221,7 @@ pub async fn confirm_first_set(cluster: &dyn Requests, job: JobId) -> Result<boo
     }
 }
 
-/// Puts a schema set in force, with the newest rules that all members have.
+/// Puts a schema set in force, with the newest rules.
 ///
 /// # Errors
 /// If a schema has a mistake, or another set has this number; otherwise like [`Requests::ask`].
@@ -231,17 +231,27 @@ pub async fn put_schemas(
     set: u32,
     files: Vec<SchemaFile>,
 ) -> Result<(), Error> {
-    let (_, rules) = cluster.terms().await?;
-    change_stream(cluster, job, StreamRequest::PutSchemas(rules, set, files)).await
+    change_stream(cluster, job, StreamRequest::PutSchemas(Rules::NEWEST, set, files)).await
 }
 
-/// The number and the files of the newest schema set.
+/// A schema set as a node sends it.
+#[derive(Debug)]
+pub struct Schemas {
+    /// Its number.
+    pub set: u32,
+    /// Its files.
+    pub files: Vec<SchemaFile>,
+    /// The rules of the batches that name it.
+    pub rules: Rules,
+}
+
+/// The newest schema set.
 ///
 /// # Errors
 /// [`Error::NotFound`] if there is none; otherwise like [`Requests::ask`].
-pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<(u32, Vec<SchemaFile>), Error> {
+pub async fn schemas(cluster: &dyn Requests, job: JobId) -> Result<Schemas, Error> {
     match ask_stream(cluster, job, StreamRequest::Schemas).await? {
-        (StreamResponse::Schemas { set, files, .. }, _) => Ok((set, files)),
+        (StreamResponse::Schemas { set, files, rules }, _) => Ok(Schemas { set, files, rules }),
         _ => Err(Error::unexpected()),
     }
 }

@@ -1,8 +1,7 @@
 //! What a new job gets: its id, its slots and its rules.
 
 use cortado_engine::{Durability, Plan};
-use cortado_protocol::content_hash;
-use cortado_protocol::{JobId, Rules};
+use cortado_protocol::{JobId, content_hash};
 
 pub use crate::ambient::{new_job_id, now};
 pub use crate::publisher::now_ms;
@@ -12,8 +11,6 @@ pub use crate::publisher::now_ms;
 pub struct Terms {
     /// The usual number of slots of a job.
     pub slots: u8,
-    /// The newest rules that all members have.
-    pub rules: Rules,
     /// The copies that the cluster makes.
     pub durability: Durability,
 }

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cortado_engine::{Budget, Durability, Plan};
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::part::PartId;
 use cortado_protocol::view::Snapshot;
+use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
 use futures_util::TryFutureExt;
@@ -99,9 +99,9 @@ impl Remote {
         if let Some(terms) = self.terms.or_else(|| self.shared.terms()) {
             return Ok(*self.terms.insert(terms));
         }
-        let (view, rules) = self.port.terms().await?;
+        let view = self.port.formed_view().await?;
         let durability = Durability { replicas: view.replicas, min_copies: view.min_copies };
-        let terms = Terms { slots: view.slots, rules, durability };
+        let terms = Terms { slots: view.slots, durability };
         self.shared.set_terms(terms);
         Ok(*self.terms.insert(terms))
     }
@@ -216,9 +216,8 @@ impl Remote {
     }
 
     async fn submit(&mut self, job: &Job, id: JobId) -> Result<JobSpec, Error> {
-        let Terms { slots, rules, .. } = self.terms().await?;
-        let spec = job.spec(id, slots);
-        let request = ClientRequest::Submit(rules, spec.clone());
+        let spec = job.spec(id, self.terms().await?.slots);
+        let request = ClientRequest::Submit(Rules::NEWEST, spec.clone());
         let port = Arc::clone(&self.port);
         let submission = tokio::spawn(async move { status_after(&*port, request).await });
         let submitted = self.submission.insert(submission).await;

@@ -293,7 +293,7 @@ impl Transaction {
             (1, _) | (2, Some(false)) => true,
             (_, Some(true)) => false,
             (needed, _) => {
-                let members = remote.port.terms().await?.0.members;
+                let members = remote.port.formed_view().await?.members;
                 members.iter().filter(|member| member.state != MemberState::Down).count()
                     >= needed.into()
             }

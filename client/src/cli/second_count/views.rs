@@ -135,7 +135,7 @@ impl Source<'_> {
             .chain(published.iter().map(|view| &view.settled))
             .for_each(|cut| least.join(cut));
         let columns = plan
-            .columns_in(&stream::schemas(cluster.as_ref(), job).await?.1)
+            .columns_in(&stream::schemas(cluster.as_ref(), job).await?.files)
             .map_err(Error::bad_input)?;
         let partials = published.iter().map(|view| Partials::new(&view.view, &columns));
         let mut partials: Vec<_> = partials.collect::<Result<_, _>>().map_err(failed)?;

@@ -1,5 +1,7 @@
 //! Answers the requests of clients about views.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use cortado_core::coordinator::{
     Answer, Facts, JobLog, NotReady, Origin, Outbox, PageWanted, Purpose, ShardRequest, ShardWork,
@@ -11,7 +13,9 @@ use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
-use cortado_protocol::view::{Acknowledgement, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::view::{
+    Acknowledgement, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
+};
 use cortado_protocol::{JobId, SlotSet};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Hosts, Manifest, Pinned};
@@ -91,9 +95,10 @@ impl Streams {
             ViewRequest::Workers => {
                 now(response(ViewResponse::Workers(self.running(log, job)?.workers(facts, job))))
             }
-            ViewRequest::Page { .. } | ViewRequest::Shards(_) => {
-                self.page(facts, out, (origin, job), request)
+            ViewRequest::Page { page, is_filtered, columns } => {
+                self.page(facts, out, (origin, job), page, (is_filtered, columns))
             }
+            ViewRequest::Shards(page) => self.shards(facts, out, job, &page),
             ViewRequest::List
             | ViewRequest::Snapshot { .. }
             | ViewRequest::SnapshotForKeys { .. }
@@ -166,20 +171,28 @@ impl Streams {
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
-    /// Asks the host of a shard for a page, or says where its rows are, if its snapshot is still there.
+    /// Says where the rows of a page and of all later ones are, if its snapshot is still there.
+    pub(crate) fn shards(
+        &mut self,
+        facts: &Facts,
+        out: &mut Outbox,
+        job: JobId,
+        page: &PageRequest,
+    ) -> Answer {
+        let shards =
+            self.pins.get(facts, out, job, page.snapshot).map(|pin| pin.shards(facts, page));
+        now(response(shards.map_or(ViewResponse::Expired, ViewResponse::Shards)))
+    }
+
+    /// Asks the host of a shard for a page, if its snapshot is still there.
     pub(crate) fn page(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
-        request: ViewRequest,
+        page: PageRequest,
+        (is_filtered, columns): (bool, Option<BTreeSet<usize>>),
     ) -> Answer {
-        let ViewRequest::Page { page, is_filtered, columns } = request else {
-            let shards = request.page().and_then(|page| {
-                Some(self.pins.get(facts, out, job, page.snapshot)?.shards(facts, page))
-            });
-            return now(response(shards.map_or(ViewResponse::Expired, ViewResponse::Shards)));
-        };
         let is_dropped =
             |view| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(view));
         let request = Some(page).filter(|page| !is_dropped(page.view)).and_then(|page| {

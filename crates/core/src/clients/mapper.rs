@@ -271,8 +271,8 @@ impl MapperJob {
         self.known.as_ref().is_some_and(|known| Arc::weak_count(&known.demand) > 0)
     }
 
-    /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of those
-    /// sets that do not have [`Rules::V1`]. Returns false if a task has to plan some of that first.
+    /// The job takes batches. `tail` has its specification and schema sets; `of_sets` has the rules of each
+    /// set. Returns false if a task has to plan some of that first.
     fn runs(
         &mut self,
         facts: &Facts,

@@ -76,7 +76,7 @@ pub(crate) fn cluster(facts: &Facts, works: Works<'_>, awaited: &[NodeId]) -> Cl
         overdue,
         terms: map_of(facts.told.known.iter().filter_map(terms)),
         pg_addrs: map_of(pg_addrs.filter_map(|(node, addr)| Some((node, addr?)))),
-        catalog: facts.catalog.status(&surroundings::view(facts)),
+        catalog: surroundings::catalog_status(facts),
         tolerance: tolerance::of(facts),
     }
 }

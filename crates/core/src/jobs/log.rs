@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_engine::sql::SqlState;
-use cortado_engine::sql::{Hosted, Load, StoredTable, StreamTable, ViewTable};
+use cortado_engine::sql::{Hosted, Load, SqlState, StoredTable, StreamTable, ViewTable};
 use cortado_engine::stages::{Source, Stages};
 use cortado_engine::{Budget, Layout, Plan};
 use cortado_protocol::client::ClientError;

@@ -23,7 +23,7 @@ impl Core {
     /// The catalog as this node knows it; `None` unless it is in force.
     #[must_use]
     pub fn catalog(&self) -> Option<CatalogStatus> {
-        self.facts.catalog.status(&surroundings::view(&self.facts))
+        surroundings::catalog_status(&self.facts)
     }
 
     /// Why clients should use other nodes for now.

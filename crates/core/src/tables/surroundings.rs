@@ -1,6 +1,7 @@
 //! What the replica of the catalog is told about this node and its cluster.
 
 use cortado_catalog::{Released, Table, View};
+use cortado_protocol::catalog::CatalogStatus;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::table::LoadId;
 use cortado_protocol::{content_hash, frame};
@@ -29,6 +30,11 @@ pub(crate) fn view(facts: &Facts) -> View {
         has_parts: first_part.is_some_and(|(job, _)| job.part_kind().is_some()),
         min_copies: facts.min_copies(),
     }
+}
+
+/// The catalog as this node knows it; `None` unless it is in force.
+pub(crate) fn catalog_status(facts: &Facts) -> Option<CatalogStatus> {
+    facts.catalog.status(&view(facts))
 }
 
 /// Whether all members answer. A node that expects no others waits until it is used,

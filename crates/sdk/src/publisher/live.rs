@@ -20,6 +20,7 @@ use crate::publisher::header::{Stamp, now_ms};
 use crate::publisher::port::{Outcome, Port, status_in};
 use crate::publisher::schemas;
 use crate::publisher::watermark::Watermark;
+use crate::streams::Schemas;
 
 /// Shortest and longest pause between two looks at the stream's status. In between, it is a tenth of the time
 /// without batches.
@@ -235,13 +236,13 @@ impl<P: Port> Live<P> {
     }
 
     /// Returns the newest schema set, if the open generation has an older one.
-    async fn refresh(&mut self) -> Result<Option<schemas::Fetched>, ClientError> {
+    async fn refresh(&mut self) -> Result<Option<Schemas>, ClientError> {
         let status = status_in(self.port.ask(StreamRequest::Status).await?.0)?;
         self.learn(&status);
         if self.open.as_ref().is_none_or(|open| status.schema_set <= Some(open.set)) {
             return Ok(None);
         }
-        schemas::Fetched::by(&self.port, StreamRequest::Schemas).await.map(Some)
+        Schemas::by(&self.port, StreamRequest::Schemas).await.map(Some)
     }
 
     fn learn(&mut self, status: &StreamStatus) {

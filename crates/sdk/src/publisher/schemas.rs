@@ -4,19 +4,13 @@ use std::sync::Arc;
 
 use cortado_protocol::Rules;
 use cortado_protocol::client::{ClientError, ClientResponse};
-use cortado_protocol::stream::{Publisher, SchemaFile, StreamRequest, StreamResponse};
+use cortado_protocol::stream::{Publisher, StreamRequest, StreamResponse};
 use cortado_stream::{SchemaSet, StreamPlan};
 
 use crate::publisher::port::{Port, ask_patiently, unexpected};
+use crate::streams::Schemas;
 
-/// A schema set as a node sends it.
-pub(crate) struct Fetched {
-    pub(crate) set: u32,
-    files: Vec<SchemaFile>,
-    rules: Rules,
-}
-
-impl Fetched {
+impl Schemas {
     pub(crate) async fn by(port: &impl Port, request: StreamRequest) -> Result<Self, ClientError> {
         match ask_patiently(port, request).await? {
             (ClientResponse::Stream(StreamResponse::Schemas { set, files, rules }), _) => {
@@ -49,7 +43,7 @@ pub(crate) async fn newest(
     port: &impl Port,
     plan: &StreamPlan,
 ) -> Result<(u32, Arc<SchemaSet>), ClientError> {
-    let newest = Fetched::by(port, StreamRequest::Schemas).await?;
+    let newest = Schemas::by(port, StreamRequest::Schemas).await?;
     Ok((newest.set, newest.compile(plan).await?))
 }
 
@@ -58,7 +52,7 @@ pub(crate) async fn newest(
 /// # Errors
 /// Those of the port.
 pub async fn newest_rules(port: &impl Port) -> Result<Rules, ClientError> {
-    Ok(Fetched::by(port, StreamRequest::Schemas).await?.rules)
+    Ok(Schemas::by(port, StreamRequest::Schemas).await?.rules)
 }
 
 /// The schemas that decide which events move the watermark of batches that can be made again: those of their
@@ -72,10 +66,10 @@ pub async fn repeatable_schemas(
     plan: &StreamPlan,
     publisher: &Publisher,
 ) -> Result<Option<Arc<SchemaSet>>, ClientError> {
-    let mut own = Fetched::by(port, StreamRequest::Schemas).await?;
+    let mut own = Schemas::by(port, StreamRequest::Schemas).await?;
     // No set has newer rules than the newest one. Nodes that know only rules 1 can't be asked for an older set.
     if own.rules > Rules::V1 && own.set != publisher.schema_set {
-        own = Fetched::by(port, StreamRequest::SchemaSet(publisher.schema_set)).await?;
+        own = Schemas::by(port, StreamRequest::SchemaSet(publisher.schema_set)).await?;
     }
     if own.rules > Rules::V1 { own.compile(plan).await.map(Some) } else { Ok(None) }
 }

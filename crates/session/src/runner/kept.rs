@@ -57,7 +57,7 @@ impl Run<'_> {
         receipt.summary = receipt.sentence();
         let rows = receipt.results.first().map_or(0, |file| file.rows);
         let total = TableTotal { rows, ..TableTotal::default() };
-        let kept = kept_result(spec, terms.rules, &result, &receipt, total);
+        let kept = kept_result(spec, &result, &receipt, total);
         let crowded = self.txn.commit_with(Some(kept)).await?;
         self.cx.listener.tell(Event::Loaded { job, receipt: &receipt });
         Ok(crowded)
@@ -70,8 +70,8 @@ pub(super) async fn keep_result(
     spec: JobSpec,
     done: &mut Done,
 ) -> Result<(), Error> {
-    let (job, rules) = (spec.job, run.txn.remote()?.terms().await?.rules);
-    let kept = kept_result(spec, rules, &done.file.read()?, &done.receipt, TableTotal::default());
+    let job = spec.job;
+    let kept = kept_result(spec, &done.file.read()?, &done.receipt, TableTotal::default());
     run.txn.remote()?.port.ask(ClientRequest::Keep(kept.into())).await?;
     done.job = Some(job);
     run.cx.listener.tell(Event::Submitted(job));
@@ -79,13 +79,7 @@ pub(super) async fn keep_result(
     Ok(())
 }
 
-fn kept_result(
-    spec: JobSpec,
-    rules: Rules,
-    result: &[u8],
-    receipt: &Receipt,
-    total: TableTotal,
-) -> KeptResult {
+fn kept_result(spec: JobSpec, result: &[u8], receipt: &Receipt, total: TableTotal) -> KeptResult {
     let ReportFile { name, bytes, rows } = receipt.to_file();
     let results = receipt.results.iter().map(|file| ResultFile {
         name: file.name.clone(),
@@ -98,7 +92,7 @@ fn kept_result(
         Manifest::Done { files, chunks: 1, hash: content_hash(&bytes), tables: vec![total] };
     KeptResult {
         spec,
-        rules,
+        rules: Rules::NEWEST,
         made: terms::now().as_secs() as u32,
         manifest: Some(manifest),
         bytes: bytes.into(),

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use cortado_engine::sql::PUBLIC;
 use cortado_engine::view::View;
-use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Name, NameId, NameState, schema_of};
 use cortado_protocol::stream::SchemaFile;
 use cortado_protocol::view::{ViewId, ViewRequest, ViewResponse, ViewSpec};
+use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, Requests};
 use cortado_stream::{Columns, StreamPlan};
@@ -38,6 +38,8 @@ pub(crate) struct StreamSchema {
     /// The number of the newest schema set; `None` if the stream's creation was interrupted.
     pub(crate) set: Option<u32>,
     pub(crate) files: Vec<SchemaFile>,
+    /// The rules of that set, or else of the stream.
+    pub(crate) rules: Rules,
     pub(crate) columns: Columns,
 }
 
@@ -108,13 +110,21 @@ impl NamedStream {
         let (spec, rules) = requests::spec_and_rules(cluster, self.job()).await?;
         let plan = StreamPlan::parse_under(&spec.plan_toml, rules)
             .map_err(|error| unreadable(error.message))?;
-        let (set, files) = match cortado_sdk::streams::schemas(cluster, self.job()).await {
-            Ok((set, files)) => (Some(set), files),
-            Err(Error::NotFound(_)) => (None, Vec::new()),
+        let (set, files, rules) = match cortado_sdk::streams::schemas(cluster, self.job()).await {
+            Ok(newest) => (Some(newest.set), newest.files, newest.rules),
+            Err(Error::NotFound(_)) => (None, Vec::new(), rules),
             Err(error) => return Err(error),
         };
         let columns = plan.columns_in(&files).map_err(unreadable)?;
-        Ok(StreamSchema { plan, text: spec.plan_toml, slots: spec.slots, set, files, columns })
+        Ok(StreamSchema {
+            plan,
+            text: spec.plan_toml,
+            slots: spec.slots,
+            set,
+            files,
+            rules,
+            columns,
+        })
     }
 
     /// Its schema, which must declare columns, and the number of its set.

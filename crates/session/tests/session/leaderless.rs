@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use cortado_engine::Type;
 use cortado_engine::sql::StoredColumn;
-use cortado_protocol::Rules;
 use cortado_protocol::catalog::{CatalogRequest, Content, Listing, Object, Objects};
 use cortado_protocol::client::{ClientRequest, ClientResponse, ClusterView};
 use cortado_protocol::job::{JobSpec, JobStatus};
@@ -44,7 +43,7 @@ impl Requests for Lists {
         Box::pin(async { Ok((ClientResponse::Listing(listing), Bytes::new())) })
     }
 
-    fn terms(&self) -> Reply<'_, (ClusterView, Rules)> {
+    fn formed_view(&self) -> Reply<'_, ClusterView> {
         let view = ClusterView {
             cluster: String::new(),
             answered_by: "node-1".parse().unwrap(),
@@ -62,7 +61,7 @@ impl Requests for Lists {
             catalog: None,
             tolerance: Default::default(),
         };
-        Box::pin(async { Ok((view, Rules::NEWEST)) })
+        Box::pin(async { Ok(view) })
     }
 
     fn caller(&self) -> &Caller {

@@ -135,8 +135,10 @@ fn submitted(
     let spec = JobSpec { owner: owner_of(caller, &spec)?, ..spec };
     let bound = facts.plans.job(out, Arc::new(spec.clone()), rules, Budget::NEW)?;
     check_webhooks(facts, &bound)?;
-    let creates_table = LoadId::of(job).is_some() || job.is_load() && job.creates_table();
-    if caller.role != Role::Admin && (bound.stream.is_some() || creates_table) {
+    // The catalog adopts any load with a `LoadId` under the name of its plan.
+    let takes_name =
+        bound.stream.is_some() || LoadId::of(job).is_some() || job.is_load() && job.creates_table();
+    if caller.role != Role::Admin && takes_name {
         check_outside_of_schemas(facts, &spec.plan_name)?;
     }
     bound.plan.write().map_or(Ok(()), |write| caller.may_with(Right::Change, &write.owner))?;

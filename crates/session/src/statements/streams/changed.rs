@@ -8,7 +8,7 @@ use cortado_engine::view::EventColumn;
 use cortado_protocol::part::Part;
 use cortado_protocol::{Rules, client_key};
 use cortado_sdk::publisher::now_ms;
-use cortado_sdk::{Error, blocking, requests};
+use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
 use crate::files::scratch::TemporaryFiles;
@@ -88,14 +88,13 @@ async fn validator_of(
     }
     let (schema, set) = stream.typed_schema(&*port).await?;
     // Older rules do not compare the values of keys.
-    let rules = requests::rules(&*port, job).await?;
-    if rules < Rules::V3 {
+    if schema.rules < Rules::V3 {
         streams::put_schemas(&*port, job, set.saturating_add(1), schema.files).await?;
         return Err(Error::stale());
     }
     let bytes = schema.text.len() + cortado_protocol::frame::to_postcard(&schema.files).len();
     let validator = blocking(move || {
-        let schemas = SchemaSet::compile(&schema.plan, &schema.files, rules);
+        let schemas = SchemaSet::compile(&schema.plan, &schema.files, schema.rules);
         Ok(Arc::new(Validator {
             schemas: schemas.map_err(|error| Error::incomplete(error.to_string()))?,
             schema,
