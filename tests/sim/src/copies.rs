@@ -18,6 +18,8 @@ pub(crate) const SLACK: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Copies {
     pub(crate) held: BTreeMap<EntryKey, BTreeMap<usize, BTreeMap<RecordRef, SlotSet>>>,
+    /// The entries of each group that are or were held.
+    groups: BTreeMap<Group, BTreeSet<EntryKey>>,
     /// Batches acknowledged to a client.
     pub(crate) promised: BTreeSet<EntryKey>,
     /// Copies of an entry that were lost: on which disk, for which slots, and whether with the disk.
@@ -68,6 +70,13 @@ impl Copies {
 
     pub(crate) fn add(&mut self, node: usize, (record, key, slots): Copy) {
         self.held.entry(key).or_default().entry(node).or_default().insert(record, slots);
+        self.groups.entry(Group::of(&key)).or_default().insert(key);
+    }
+
+    /// The held entries of a group.
+    fn keys_of(&self, group: Group) -> impl Iterator<Item = EntryKey> {
+        let keys = self.groups.get(&group).into_iter().flatten();
+        keys.copied().filter(|key| self.held.contains_key(key))
     }
 
     /// A copy of the entry is on a disk.
@@ -128,8 +137,7 @@ impl Copies {
         group: Group,
         floor: impl Fn(&EntryKey) -> u64,
     ) -> Option<EntryKey> {
-        let keys = self.held.keys().filter(|key| Group::of(key) == group).copied();
-        let keys: Vec<_> = keys.collect();
+        let keys = Vec::from_iter(self.keys_of(group));
         for key in &keys {
             let known = self.floors.entry(kept_with(key)).or_default();
             *known = (*known).max(floor(key));
@@ -141,17 +149,14 @@ impl Copies {
 
     /// The block of a part that has this group.
     pub(crate) fn block_of(&self, group: Group) -> Option<EntryKey> {
-        self.held
-            .keys()
-            .copied()
-            .find(|key| key.job.is_part() && key.edge.is_upload() && Group::of(key) == group)
+        self.keys_of(group).find(|key| key.job.is_part() && key.edge.is_upload())
     }
 
     /// The transient query or the small insert whose kept result has this group.
     pub(crate) fn query_of(&self, group: Group) -> Option<JobId> {
         let is_kept =
             |key: &EntryKey| key.job.is_query() || EntryKey::of_kept(key.job).contains(key);
-        self.held.keys().find(|key| is_kept(key) && Group::of(key) == group).map(|key| key.job)
+        self.keys_of(group).find(is_kept).map(|key| key.job)
     }
 
     pub(crate) fn is_retired(&self, key: &EntryKey) -> bool {
