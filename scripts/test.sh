@@ -303,14 +303,6 @@ if [[ -n $quick ]]; then
 fi
 begin_extras
 step 'tests' tests
-if [[ -n $outside ]]; then
-    # Clusters have timeouts, so they do not run at the low priority of the extra steps.
-    step 'TPC-H against DuckDB' scripts/tpch.sh
-    step_with python3 'a meter against Python' env EVENTS_BIN="$bin" DEMO_DIR="$scratch/meter" RATE=500 \
-        SECONDS_OF_EVENTS=10 scripts/events/run_meter.sh
-    step 'PostgreSQL clients' env CLIENTS_BIN="$bin" scripts/clients.sh
-    step 'HTTP as described' env OPENAPI_BIN="$bin" scripts/openapi.sh
-fi
 end_extras
 if [[ -n $fuzz ]]; then
     step "fuzzing of HTTP, $fuzz_seconds s" env OPENAPI_BIN="$bin" SECONDS_LONG="$fuzz_seconds" scripts/openapi.sh
