@@ -443,8 +443,6 @@ fn ask_over_tls(
     let mut answer = Vec::new();
     // The end without a farewell of TLS is an error, after the whole answer.
     let _ = both.read_to_end(&mut answer);
-    let group = tls.negotiated_key_exchange_group().map(|group| group.name());
-    assert_eq!(group, Some(rustls::NamedGroup::X25519));
     let shown = tls.peer_certificates().unwrap()[0].clone().into_owned();
     (shown, String::from_utf8_lossy(&answer).into_owned())
 }

@@ -12,12 +12,12 @@ use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::kx_group;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ResolvesServerCert, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
-    CipherSuite, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
+    CipherSuite, DigitallySignedStruct, DistinguishedName, NamedGroup, RootCertStore,
+    SignatureScheme,
 };
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -355,6 +355,8 @@ impl Own {
         // Of the TLS 1.3 cipher suites, the mandatory one (RFC 8446 §9.1) costs the least per byte.
         let mandatory = CipherSuite::TLS13_AES_128_GCM_SHA256;
         provider.cipher_suites.sort_by_key(|suite| suite.suite() != mandatory);
+        // If both ends offer P-384, rustls chooses it, and a handshake takes several times as long.
+        provider.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
         let provider = Arc::new(provider);
         let certified = CertifiedKey::from_der(chain, key, &provider).map_err(TlsError::Key)?;
         let certificate = Arc::new(SingleCertAndKey::from(certified));
@@ -400,9 +402,7 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
     reason = "ring has no post-quantum key exchange; see docs/internals/dependencies.md"
 )]
 pub fn crypto_provider() -> CryptoProvider {
-    // By default P-384 comes first, with which a handshake takes several times as long.
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
-    CryptoProvider { kx_groups, ..rustls::crypto::ring::default_provider() }
+    rustls::crypto::ring::default_provider()
 }
 
 /// The earliest end of the certificates in a PEM text, in seconds since the Unix epoch; `None` if
