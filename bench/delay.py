@@ -68,7 +68,7 @@ def main() -> None:
     token = run_on(1, "cortado", "init", "token", "bench", "--role", "admin").strip()
     kinds: dict[str, tuple[str, Callable[[], str]]] = {
         "a post": ("streams/usage/events", event),
-        "a row by key": ("sql?keep=false", lambda: "SELECT balance FROM credits WHERE subject = 'acme'"),
+        "a row by key": ("sql", lambda: "SELECT balance FROM credits WHERE subject = 'acme'"),
         "a total": ("sql", lambda: f"SELECT sum(tokens) FROM hourly WHERE subject = 'customer-{next(IDS) % 75}'"),
         "a spending": ("sql?keep=false", lambda: json.dumps({"sql": SPENDING, "parameters": [str(next(IDS))]})),
     }

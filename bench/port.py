@@ -43,7 +43,7 @@ def look_ups(meter: Meter, ours: Postgres, rows: int, runs: int, seconds: int) -
     ours.sql("COPY accounts FROM STDIN CSV;\n" + "".join(f"{n},customer-{n},{n % 1000}\n" for n in range(rows)))
     check("a row", ours.sql(f"{LOOK_UP}7"), "customer-7|7")
     script = f"\\set key random(0, {rows - 1})\n{LOOK_UP}:key;"
-    request = Request("sql?keep=false", f'{{"sql": "{LOOK_UP}$1", "parameters": [{{key}}]}}', rows)
+    request = Request("sql", f'{{"sql": "{LOOK_UP}$1", "parameters": [{{key}}]}}', rows)
     load = (CLIENTS, seconds)
     rates = in_turns(runs, lambda: ours.per_second(script, *load), lambda: send(meter, request, *load).per_second)
     yield Figure("look-ups a second, against HTTP", *rates)

@@ -1,4 +1,4 @@
-"""What an application gets that asks on every request, beside PostgreSQL. results/serve.md has the method."""
+"""What an application gets that asks on every request, beside PostgreSQL and Redis. results/serve.md has the method."""
 
 import itertools
 import json
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -16,9 +16,11 @@ from threading import Event
 from figure import in_turns
 from launch import parser_of, unwind_on_sigterm
 from meter.nodes import Meter, start_meter
-from meter.usage import Usage, check, event
+from meter.usage import Usage, check
 from queries import PLANS, TABLES, dataset
 from scaling.processor import await_quiet
+from serving import gateway
+from serving.gateway import NOW, PGBENCH_KEY, POST, TOTAL
 from serving.postgres import port_of, start_postgres
 from serving.transactions import Transactions
 from serving.wrk import Load, Request, send
@@ -31,37 +33,16 @@ TRANSACTIONS: dict[str, Callable[[Transactions], None]] = {
     "tables": lambda both: both.tables(5_000),
     "aging": Transactions.aging,
 }
-MEASURES = ["rates", "derived", "beside", "million", *TRANSACTIONS]
+MEASURES = ["gateway", "rates", "derived", "beside", *TRANSACTIONS]
 MEASURES += ["against"] if "BENCH_AGAINST" in os.environ else []
 CLIENTS = 32
-CUSTOMERS = 1_000
 ROWS = 100_000
+DERIVED_TOKENS = 1_000
 NAMES = itertools.count()
-# A post of an event that is older than the retention also asks whether it is too late.
-NOW = datetime.now(UTC).replace(tzinfo=None, microsecond=0)
-POST = Request("streams/usage/events", event("{id}", NOW, "customer-{key}", 7), CUSTOMERS)
-TOTAL_SQL = "SELECT sum(tokens) FROM hourly WHERE subject = $1"
-TOTAL = Request("sql", json.dumps({"sql": TOTAL_SQL, "parameters": ["customer-{key}"]}), CUSTOMERS)
-KEPT_ROW = Request("sql", '{"sql": "SELECT name, budget FROM accounts WHERE id = $1", "parameters": [{key}]}', ROWS)
-ROW = replace(KEPT_ROW, path="sql?keep=false")
+ROW = Request("sql", '{"sql": "SELECT name, budget FROM accounts WHERE id = $1", "parameters": [{key}]}', ROWS)
 ACCOUNTS = "CREATE TABLE accounts (id bigint PRIMARY KEY, name text, budget bigint)"
-POSTGRES_TABLES = f"""
-{ACCOUNTS};
-INSERT INTO accounts SELECT n, 'customer-' || n, n % 1000 FROM generate_series(0, {ROWS - 1}) n;
-CREATE TABLE usage (source text, id text, time timestamp, subject text, model text, tokens bigint,
-  PRIMARY KEY (source, id));
-CREATE TABLE hourly (subject text, hour timestamp, model text, tokens bigint, calls bigint,
-  PRIMARY KEY (subject, hour, model));
-ANALYZE accounts;
-"""
-POSTGRES_POST = f"""\\set key random(0, {CUSTOMERS - 1})
-WITH new AS (
-  INSERT INTO usage VALUES ('gateway-0', gen_random_uuid(), '2025-10-01', 'customer-' || :key, 'small', 7)
-  ON CONFLICT DO NOTHING RETURNING *)
-INSERT INTO hourly SELECT subject, date_trunc('hour', time), model, tokens, 1 FROM new
-ON CONFLICT (subject, hour, model) DO UPDATE SET tokens = hourly.tokens + excluded.tokens, calls = hourly.calls + 1;
-"""
-POSTGRES_TOTAL = f"\\set key random(0, {CUSTOMERS - 1})\n" + TOTAL_SQL.replace("$1", "'customer-' || :key;")
+POSTGRES_ACCOUNTS = f"""{ACCOUNTS};
+INSERT INTO accounts SELECT n, 'customer-' || n, n % 1000 FROM generate_series(0, {ROWS - 1}) n;"""
 POSTGRES_ROW = f"\\set key random(0, {ROWS - 1})\nSELECT name, budget FROM accounts WHERE id = :key;"
 
 
@@ -77,39 +58,39 @@ class Bench:
         self.meter.query(ACCOUNTS)
         rows = ", ".join(f"({n}, 'customer-{n}', {n % 1000})" for n in range(ROWS))
         self.meter.request("sql", f"INSERT INTO accounts VALUES {rows}".encode())
-        self.meter.post("".join(event(f"first-{n}", NOW, f"customer-{n}", 7) for n in range(CUSTOMERS)))
+        gateway.fill(self.meter)
 
     def rates(self) -> None:
+        """Each request of a gateway by itself."""
         kinds = {
-            "single events": (POST, POSTGRES_POST),
-            "one customer's total": (TOTAL, POSTGRES_TOTAL),
-            "one row by key, `keep=false`": (ROW, POSTGRES_ROW),
-            "one row by key, kept": (KEPT_ROW, POSTGRES_ROW),
+            "one customer's total": (TOTAL, PGBENCH_KEY + gateway.PGBENCH_TOTAL),
+            "one row by key": (ROW, POSTGRES_ROW),
+            "single posts": (POST, PGBENCH_KEY + gateway.POSTGRES_POST),
         }
-        posted = CUSTOMERS
         print_table("a second", "Cortado", "p99, ms", "PostgreSQL", "ratio")
         with start_postgres() as postgres:
-            postgres.sql(POSTGRES_TABLES)
+            postgres.sql(POSTGRES_ACCOUNTS + gateway.POSTGRES_TABLES)
             for what, (request, script) in kinds.items():
                 load = (CLIENTS, self.seconds)
                 turns = [
                     (send(self.meter, request, *load), postgres.per_second(script, *load)) for _ in range(self.runs)
                 ]
-                posted += sum(ours.requests for ours, _ in turns) if request == POST else 0
                 figures = [(ours.per_second, ours.p99_ms, theirs, ours.per_second / theirs) for ours, theirs in turns]
                 rate, p99, other, ratio = map(median, zip(*figures, strict=True))
                 print(f"| {what} | {rate:,.0f} | {p99:.1f} | {other:,.0f} | {ratio:.2f} |", flush=True)
-                postgres.sql("VACUUM ANALYZE")
         # wrk does not count the requests that are under way at its end.
-        [[tokens, calls]] = self.meter.totals("hourly")
-        check("every event counts once", (tokens, 0 <= calls - posted <= CLIENTS * self.runs), (7 * calls, True))
+        [[_, calls]] = self.meter.totals("hourly")
+        uncounted = calls - gateway.CUSTOMERS * gateway.DAYS - sum(ours.requests for ours, _ in turns)
+        check("every post counts", 0 <= uncounted <= CLIENTS * self.runs, True)
+        gateway.check_counts(self.meter)
         check("a row", self.meter.query("SELECT name, budget FROM accounts WHERE id = 4321"), [["customer-4321", 321]])
 
     def derived(self) -> None:
         """Look-ups by derived tokens, by turns with the owner's own."""
         row = "SELECT name, budget FROM accounts WHERE id = token_subject()::bigint"
+        total = gateway.TOTAL_SQL.replace("$1", "token_subject()")
         kinds = {
-            "one customer's total": (TOTAL, TOTAL_SQL.replace("$1", "token_subject()"), "customer-", [[7]]),
+            "one customer's total": (TOTAL, total, "customer-", [[gateway.TOKENS * gateway.DAYS]]),
             "one row by key": (ROW, row, "", [["customer-0", 0]]),
         }
         self.meter.query("CREATE SCHEMA billing; GRANT USAGE ON SCHEMA billing TO portal")
@@ -126,11 +107,12 @@ class Bench:
         print_table("a second", "derived tokens", "the owner", "cost")
         for what, (request, view, prefix, first) in kinds.items():
             self.meter.query(f"CREATE OR REPLACE VIEW billing.mine AS {view}; GRANT SELECT ON billing.mine TO portal")
-            bodies = (json.dumps({"subject": f"{prefix}{n}"}).encode() for n in range(CUSTOMERS))
+            bodies = (json.dumps({"subject": f"{prefix}{n}"}).encode() for n in range(DERIVED_TOKENS))
             tokens = tuple(holder(parent).request("tokens", body)["token"] for body in bodies)
             mine = Request("sql", "SELECT * FROM billing.mine", 1, tokens)
             check(what, holder(tokens[0]).query(mine.body), first)
-            derived, own = in_turns(self.runs, partial(rate, mine), partial(rate, replace(request, keys=CUSTOMERS)))
+            same = replace(request, keys=DERIVED_TOKENS)
+            derived, own = in_turns(self.runs, partial(rate, mine), partial(rate, same))
             print(f"| {what} | {derived:,.0f} | {own:,.0f} | {own / derived:.2f} |", flush=True)
 
     def against(self) -> None:
@@ -198,16 +180,6 @@ class Bench:
                 figures = f"{busy.p50_ms:.1f} | {busy.p99_ms:.1f} | {idle.p99_ms:.1f} | {busy.p99_ms / idle.p99_ms:.1f}"
                 print(f"| {what} | {other} | {figures} |", flush=True)
 
-    def million(self) -> None:
-        print_table("queries", "memory, MB", "disk, MB")
-        sent, all_queries = 0, 1_000_000 * self.scale
-        for step in range(1, 6):
-            while sent < all_queries * step / 5:
-                sent += sum(send(self.meter, request, CLIENTS, 2).requests for request in [TOTAL, ROW, KEPT_ROW])
-            nodes = self.meter.footprints()
-            memory, disk = max(node.resident for node in nodes), max(node.disk + node.scratch for node in nodes)
-            print(f"| {sent:,} | {memory / 1e6:.0f} | {disk / 1e6:.0f} |", flush=True)
-
 
 def main() -> None:
     parser = parser_of("--serve")
@@ -225,7 +197,9 @@ def main() -> None:
         print(f"\n## {measure}")
         with start_meter(arguments.bin / "cortado", arguments.work / "cluster-serve") as meter:
             turns = (arguments.runs, arguments.seconds)
-            if measure in TRANSACTIONS:
+            if measure == "gateway":
+                gateway.check_then_post(meter, *turns)
+            elif measure in TRANSACTIONS:
                 with start_postgres() as postgres:
                     both = Transactions(port_of(meter), postgres, CLIENTS, *turns, meter, arguments.scale)
                     TRANSACTIONS[measure](both)

@@ -10,7 +10,7 @@
 #   scripts/bench.sh --tpch [--scale 10] [--memory-mib 512] [--kill] [--seed 7] [--queries 1,9] [--against DIR]    SQL against DuckDB
 #   scripts/bench.sh --meters [--scale 0.1] [--runs 3] [--minutes 60]    views of streams; see results/meters.md
 #   scripts/bench.sh --tables [--scale 0.1] [--writers 12] [--key]    inserts and updates; see results/tables.md
-#   scripts/bench.sh --serve [--scale 0.1]    look-ups, posts, transactions; needs wrk and PostgreSQL; see results/serve.md
+#   scripts/bench.sh --serve [--scale 0.1]    look-ups, posts, transactions; needs wrk, PostgreSQL and Redis; see results/serve.md
 #   scripts/bench.sh --port [--scale 0.1]    the PostgreSQL port; needs the same; see results/port.md
 #   scripts/bench.sh --backup [--scale 0.1] [--runs 3]    backups and snapshots; see results/backup.md
 #   BENCH_DIR=/elsewhere scripts/bench.sh          BENCH_BIN=DIR: programs built before

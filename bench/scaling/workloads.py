@@ -16,7 +16,7 @@ import queries
 from cluster import Cluster, measured
 from meter.nodes import NODES, PATIENCE_SECONDS, PLAN, Meter
 from meter.usage import OCTOBER, Usage, check, event
-from serve import NOW, POST, TOTAL, TOTAL_SQL
+from serving.gateway import NOW, POST, TOTAL, TOTAL_SQL
 
 from .processor import await_quiet, spent_on
 

@@ -15,6 +15,7 @@ from meter.nodes import Meter
 
 # PostgreSQL refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else None
+CONNECTIONS = 300
 
 
 def run(program: str, *arguments: object, text: str = "") -> str:
@@ -65,7 +66,7 @@ def start_postgres() -> Iterator[Postgres]:
             shutil.chown(folder, USER)
 
         def start(data: Path, port: int) -> None:
-            options = f"-p {port} -h 127.0.0.1 -k {folder}"
+            options = f"-p {port} -h 127.0.0.1 -k {folder} -N {CONNECTIONS}"
             run("pg_ctl", "-D", data, "-l", data / "log", "-o", options, "start")
             running.callback(run, "pg_ctl", "-D", data, "-m", "immediate", "stop")
 

@@ -22,6 +22,8 @@ class Request:
     keys: int
     # Each request shows one of these, in place of the meter's own.
     tokens: tuple[str, ...] = ()
+    # It follows each answer with rows, for the same key.
+    then: "Request | None" = None
 
 
 @dataclass(frozen=True)
@@ -39,7 +41,8 @@ def send(meter: Meter, request: Request, clients: int, seconds: int) -> Load:
     options = ["-t1", f"-c{clients}", f"-d{seconds}", "--timeout=30", f"-s{SCRIPT}"]
     options += [f"-H{name}: {value}" for name, value in meter.headers.items()]
     url = f"http://{meter.address}/api/v1/{request.path}"
-    command = ["wrk", *options, url, "--", request.body, str(request.keys), str(next(RUNS)), *request.tokens]
+    then = [f"/api/v1/{request.then.path}", request.then.body] if request.then else ["", ""]
+    command = ["wrk", *options, url, "--", request.body, str(request.keys), str(next(RUNS)), *then, *request.tokens]
     report = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     requests, micros, failed, p50, p99 = map(float, report.splitlines()[-1].split())
     check(f"failures of {request.path}", failed, 0)
