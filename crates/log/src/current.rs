@@ -11,6 +11,12 @@ use crate::storage::{Storage, discard};
 /// Name of a segment that has none yet. Such a file has never held a record.
 pub(crate) const SPARE_FILE: &str = "segment-next";
 
+/// What is written ahead of small records. The first write to space that was only set aside changes the file's metadata,
+/// which makes its sync several times as slow.
+static ZEROS: [u8; 256 << 10] = [0; _];
+/// A larger record gains too little from that.
+const SMALL_BYTES: u32 = 32 << 10;
+
 /// The segment being written.
 #[derive(Debug)]
 pub(crate) struct Current {
@@ -18,6 +24,8 @@ pub(crate) struct Current {
     pub(crate) name: String,
     /// Where the next record goes.
     pub(crate) end: u32,
+    /// Where the zeros end that were written ahead.
+    zeroed: u32,
     /// Length of the file.
     capacity: u32,
     /// Sequence number of its first record.
@@ -32,7 +40,7 @@ impl Current {
     pub(crate) fn missing(segment: u32) -> Self {
         let name = segment_name(segment);
         let (end, capacity, footer) = (DATA_START, DATA_START, Builder::default());
-        Self { segment, name, end, capacity, first_sequence: 0, footer, exists: false }
+        Self { segment, name, end, zeroed: end, capacity, first_sequence: 0, footer, exists: false }
     }
 
     /// Whether a record of so many bytes with so long a head still fits, and the footer behind it.
@@ -45,6 +53,21 @@ impl Current {
     /// Bytes of a segment for one record, in which nothing else would fit.
     pub(crate) fn bytes_for(frame_bytes: u32, head: usize) -> u32 {
         DATA_START + frame_bytes + Builder::default().len_with(head) as u32
+    }
+
+    /// Writes zeros behind the next record, if that is small and leaves those that were written before.
+    pub(crate) fn zero_ahead(&mut self, storage: &dyn Storage, frame_bytes: u32) -> io::Result<()> {
+        let end = self.end + frame_bytes;
+        if frame_bytes > SMALL_BYTES || end <= self.zeroed {
+            return Ok(());
+        }
+        let zeros = &ZEROS[..ZEROS.len().min((self.capacity - end) as usize)];
+        self.zeroed = end + zeros.len() as u32;
+        match storage.write_at(&self.name, end.into(), zeros) {
+            // Some file systems reserve no space. The record may still fit.
+            Err(error) if is_full(&error) => Ok(()),
+            written => written,
+        }
     }
 
     /// A record was written at the end.

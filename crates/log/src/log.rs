@@ -198,6 +198,7 @@ impl Log {
         if !self.current.has_room(frame_bytes, head.len()) {
             self.rotate(frame_bytes, head.len(), reserve)?;
         }
+        self.current.zero_ahead(&*self.storage, frame_bytes).map_err(|error| self.failed(error))?;
 
         let header = RecordHeader {
             meta: RecordMeta { kind, group, wall_ms, sequence: self.next_sequence },

@@ -202,3 +202,17 @@ fn the_current_segment_goes_too_once_it_is_worth_it() {
     let (_, recovery, delivered) = open(&storage);
     assert_eq!((delivered.len(), recovery.report.damage.len()), (1, 0));
 }
+
+#[test]
+fn zeros_are_written_once_ahead_of_small_records_and_not_of_large_ones() {
+    let storage = Arc::new(MemStorage::new());
+    let config =
+        LogConfig { first_segment_bytes: 1 << 20, segment_bytes: 1 << 20, reserve_bytes: 0 };
+    let (mut log, _) = Log::open(storage.clone(), config, 1, &mut |_, _, _| {}).unwrap();
+    let mut ahead_of = |bytes: usize| {
+        log.sync().unwrap();
+        log.append(1, 1, 0, &[&[], &vec![1; bytes]]).unwrap();
+        storage.pending().iter().map(|change| change.len).sum::<usize>().saturating_sub(bytes) >> 10
+    };
+    assert_eq!([40_000, 100, 100, 300_000, 100].map(&mut ahead_of), [0, 256, 0, 0, 256]);
+}
