@@ -218,9 +218,10 @@ pub(crate) async fn schema_set(
     job: JobId,
     plan: &StreamPlan,
 ) -> Result<SchemaSet, Error> {
-    let files = schemas(cluster, job).await?.files;
-    let rules = requests::rules_to_follow(cluster, job).await?;
-    SchemaSet::compile(plan, &files, rules).map_err(|error| Error::bad_input(error.to_string()))
+    let newest = schemas(cluster, job).await?;
+    let rules = requests::known_rules(job, newest.rules)?;
+    SchemaSet::compile(plan, &newest.files, rules)
+        .map_err(|error| Error::bad_input(error.to_string()))
 }
 
 /// The rows of an output after a cursor; there may be more than are returned.

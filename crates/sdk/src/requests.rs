@@ -225,7 +225,15 @@ pub async fn rules(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
 /// # Errors
 /// [`Error::BadInput`] if they are newer than this program.
 pub async fn rules_to_follow(cluster: &dyn Requests, job: JobId) -> Result<Rules, Error> {
-    match rules(cluster, job).await? {
+    known_rules(job, rules(cluster, job).await?)
+}
+
+/// Rules that a node has named for a job, or for a schema set of it.
+///
+/// # Errors
+/// [`Error::BadInput`] if they are newer than this program.
+pub fn known_rules(job: JobId, rules: Rules) -> Result<Rules, Error> {
+    match rules {
         rules if rules <= Rules::NEWEST => Ok(rules),
         rules => Err(Error::bad_input(format!(
             "job {job} has rules {rules}, and this client knows up to {}: update it",

@@ -35,5 +35,8 @@ fn tpch_gives_the_answers_of_duckdb() {
 
 #[test]
 fn a_meter_gives_the_sums_of_python() {
+    if Command::new("python3").arg("--version").output().is_err() {
+        return eprintln!("skipped: python3 is not installed");
+    }
     passes("events/run_meter.sh", "EVENTS_BIN", &[("RATE", "500"), ("SECONDS_OF_EVENTS", "10")]);
 }
