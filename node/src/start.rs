@@ -23,7 +23,6 @@ use cortado_protocol::event::Happening;
 use cortado_protocol::{LogId, NodeId};
 use cortado_session::lock;
 use cortado_transport::{NodeTls, first_expiry};
-use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
 
 use crate::chaos::Chaos;
@@ -46,7 +45,6 @@ use crate::storage::state_writer::Keeper;
 use crate::supervision::supervisor::supervise;
 use crate::system::clock::unix_ms;
 use crate::system::priority::behind;
-use crate::system::runtime::SideRuntime;
 use crate::system::{confinement, machine};
 use crate::telemetry::error_text::sentence;
 use crate::telemetry::health::{Doctor, HealthPort};
@@ -137,8 +135,7 @@ pub(crate) async fn run(
         http_expiry,
         running: OnceLock::new(),
     });
-    let runtime = SideRuntime::new(&mut Builder::new_current_thread())?;
-    let http = Http::open(config, Arc::clone(&monitor) as _, runtime)?;
+    let http = Http::open(config, Arc::clone(&monitor) as _)?;
     let config = core_config(&settings, generation);
     let (memory, terms) = (config.memory, config.terms());
     let mut core = Core::new(config, Streams::default());
@@ -306,7 +303,7 @@ pub(crate) async fn run(
         reviver.retire(settings.node);
     }
     certificate.abort();
-    // Its thread ends at once and waits for no connection.
+    // It waits for no connection.
     drop(http);
     let done = shut_down(driver, committer, ended).await;
     drop(notes);

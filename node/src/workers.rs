@@ -43,6 +43,8 @@ pub(crate) struct Workers {
     plannings: Arc<Queue>,
     /// The plannings that events wait for. They have one thread.
     stream_plannings: Arc<Queue>,
+    /// For the tasks that need no worker. Its queue stays empty.
+    in_place: LogRecords,
     stopping: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -221,13 +223,11 @@ impl Workers {
         let [jobs, streams, quick, plannings, stream_plannings] =
             [count, count, count, PLANNERS, 1].map(Queue::new);
         let (stopping, threads, alone) = Default::default();
-        let mut workers =
-            Self { jobs, streams, quick, plannings, stream_plannings, stopping, threads };
         let records = |queue: &Arc<Queue>| LogRecords {
             log: log.clone(),
             scratch: Arc::clone(scratch),
             queue: Arc::clone(queue),
-            stopping: Arc::clone(&workers.stopping),
+            stopping: Arc::clone(&stopping),
             alone: Arc::clone(&alone),
             done: done.clone(),
             meters: Arc::clone(meters),
@@ -235,6 +235,9 @@ impl Workers {
             within: Cell::default(),
             slice: Cell::new(Slice::first(0, 0)),
         };
+        let (in_place, stopping) = (records(&Queue::new(1)), Arc::clone(&stopping));
+        let mut workers =
+            Self { jobs, streams, quick, plannings, stream_plannings, in_place, stopping, threads };
         let pools =
             [("worker", &workers.jobs), ("stream", &workers.streams), ("quick", &workers.quick)];
         let threads = pools
@@ -254,8 +257,13 @@ impl Workers {
         Ok(workers)
     }
 
-    /// Queues a task.
+    /// Queues a task, or runs a tiny one on this thread.
     pub(crate) fn run(&self, id: u64, task: Task) {
+        if task.is_tiny() {
+            // Fails only while the process ends.
+            let _ = self.in_place.done.send(Input::TaskDone(id, self.in_place.perform(task)));
+            return;
+        }
         let queue = match &task {
             Task::Plan(planning) if planning.holds_events() => &self.stream_plannings,
             Task::Plan(_) => &self.plannings,

@@ -4,6 +4,10 @@
 //! meanwhile may be in no answer of one round. So the members are asked twice, unless their marks show that they have
 //! handed nothing off since before the round. Queries that come at one time share their rounds.
 //!
+//! If this node and a query's entry node are such a quorum, the entry node answers *ahead*, with its request, and no round is
+//! needed. A batch that it lacked then was here then. It is still here if the answer names the current *era*: a time in which
+//! this node has handed nothing off, and the members have stayed the same.
+//!
 //! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
 //! and the batches behind the gap count.
 //!
@@ -107,6 +111,37 @@ pub(super) struct Queries {
     marks: BTreeMap<NodeId, HandoffMark>,
     /// The first batch of each publisher that queries have waited for, and since when.
     gaps: BTreeMap<Edge, (u64, Duration)>,
+    era: Option<Era>,
+    /// What the request that comes next has to include.
+    ahead: Option<(Origin, Held)>,
+}
+
+/// An era, with this node's mark and the members at its start.
+struct Era {
+    id: u64,
+    mark: HandoffMark,
+    members: Vec<NodeId>,
+}
+
+impl Era {
+    fn begin(facts: &Facts, out: &mut Outbox) -> Self {
+        let members = facts.roster.all().collect();
+        Self { id: out.fresh_id(), mark: HandoffMark::here(facts), members }
+    }
+
+    fn lasts(&self, facts: &Facts) -> bool {
+        self.mark == HandoffMark::here(facts) && facts.roster.all().eq(self.members.iter().copied())
+    }
+}
+
+/// Whether a member and this node together know of every acknowledged batch.
+fn may_answer_ahead(facts: &Facts, member: NodeId) -> bool {
+    facts.are_read_quorum(&[facts.config.node, member].into())
+}
+
+/// The end of a stream's committed outbox. No member may have a batch of a commit whose session has died.
+fn committed_end(facts: &Facts, job: JobId) -> Option<Position> {
+    facts.applied_catalog()?.outbox(job)?.status.end
 }
 
 /// One question to the members.
@@ -133,6 +168,12 @@ impl Query {
         (self.rounds >= ROUNDS).then_some(&self.held)
     }
 
+    fn include(&mut self, held: &Held) {
+        let awaited = held.ends.edges().filter(|(edge, _)| self.scope.kind.awaits(*edge));
+        self.held.ends.join(&awaited.collect());
+        self.held.retired_ms = self.held.retired_ms.max(held.retired_ms);
+    }
+
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
         now >= self.since + PATIENCE
     }
@@ -149,27 +190,46 @@ impl Queries {
         self.all.is_empty()
     }
 
-    /// Adds a query; returns whether there is room.
-    pub(super) fn add(&mut self, facts: &Facts, origin: Origin, id: u64, scope: Scope) -> bool {
+    /// The entry node of the next request has answered ahead.
+    pub(super) fn heard_ahead(
+        &mut self,
+        facts: &Facts,
+        (origin, job): (Origin, JobId),
+        era: u64,
+        mut held: Held,
+    ) {
+        let lasts = self.era.as_ref().is_some_and(|own| own.id == era && own.lasts(facts));
+        self.ahead = (lasts && may_answer_ahead(facts, origin.0)).then(|| {
+            let here = Held::here(facts, job);
+            held.ends.join(&here.ends);
+            held.retired_ms = held.retired_ms.max(here.retired_ms);
+            committed_end(facts, job).inspect(|end| held.ends.include(end.edge, end.number));
+            (origin, held)
+        });
+    }
+
+    /// Adds a query, if there is room.
+    pub(super) fn add(
+        &mut self,
+        facts: &Facts,
+        origin: Origin,
+        id: u64,
+        scope: Scope,
+    ) -> Option<&Query> {
+        let ahead = self.ahead.take().filter(|(of, _)| *of == origin).map(|(_, held)| held);
         if self.all.len() >= QUERIES {
-            return false;
+            return None;
         }
         let earlier = self.passed.iter().position(|query| query.id == id);
-        let earlier = earlier.and_then(|at| self.passed.remove(at));
-        let has_passed = earlier.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
-        let rounds = if has_passed { ROUNDS } else { 0 };
-        let (since, held) = (facts.now, earlier.map(|query| query.held).unwrap_or_default());
-        self.all.push(Query {
-            origin,
-            id,
-            scope,
-            since,
-            rounds,
-            is_in_round: false,
-            held,
-            attempt: None,
-        });
-        true
+        let known = earlier.and_then(|at| Some(self.passed.remove(at)?.held)).or(ahead);
+        let has_passed = known.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
+        let (rounds, since, held) =
+            (if has_passed { ROUNDS } else { 0 }, facts.now, Held::default());
+        let query =
+            Query { origin, id, scope, since, rounds, is_in_round: false, held, attempt: None };
+        let query = self.all.push_mut(query);
+        known.inspect(|known| query.include(known));
+        Some(query)
     }
 
     /// Keeps the barrier of an overdue query. One with batches that were not `read` is taken anew, since their only
@@ -190,13 +250,16 @@ impl Queries {
             let members =
                 facts.roster.all().map(|node| (node, self.marks.get(&node).copied())).collect();
             self.round = Round { id: out.fresh_id(), members, ..Round::default() };
-            let question = PeerMessage::AskHeld { job, round: self.round.id };
-            out.send_to_all(facts.members.reachable.iter().copied(), &question);
+            self.era.take_if(|era| !era.lasts(facts));
+            let era = self.era.get_or_insert_with(|| Era::begin(facts, out)).id;
+            for &member in &facts.members.reachable {
+                let era = may_answer_ahead(facts, member).then_some(era);
+                out.send(member, PeerMessage::AskHeld { job, round: self.round.id, era });
+            }
         }
         self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
-        let committed = facts.applied_catalog().and_then(|catalog| catalog.outbox(job)?.status.end);
+        let committed = committed_end(facts, job);
         for Query { held: Held { ends, .. }, scope, rounds, .. } in &mut self.all {
-            // No member may have a batch of a commit whose session has died.
             if let Some(end) = scope.kind.end().or(committed.filter(|_| *rounds == 0)) {
                 ends.include(end.edge, end.number);
             }
@@ -213,6 +276,12 @@ impl Queries {
     /// Gives up the round in progress.
     pub(super) fn count_again(&mut self) {
         self.all.iter_mut().for_each(|query| query.is_in_round = false);
+        self.end_era();
+    }
+
+    /// The members have changed, so no answer ahead that is on its way counts.
+    pub(super) fn end_era(&mut self) {
+        self.era = None;
     }
 
     /// A member answers. Returns whether that ends the round of some queries.
@@ -236,9 +305,7 @@ impl Queries {
         let rounds =
             if is_enough && self.round.is_proof(facts) { ROUNDS } else { is_enough.into() };
         for query in self.all.iter_mut().filter(|query| query.is_in_round) {
-            let awaited = held.ends.edges().filter(|(edge, _)| query.scope.kind.awaits(*edge));
-            query.held.ends.join(&awaited.collect());
-            query.held.retired_ms = query.held.retired_ms.max(held.retired_ms);
+            query.include(held);
             (query.rounds, query.is_in_round) = (query.rounds + rounds, !is_enough);
         }
         is_enough
@@ -306,7 +373,7 @@ mod tests {
     fn begin() -> (Facts, Outbox, Queries) {
         let (mut facts, mut queries) = (facts_of(&["a", "b", "c"]), Queries::default());
         enrol(&mut facts);
-        assert!(queries.add(&facts, (facts.config.node, 1), 7, Scope::default()));
+        assert!(queries.add(&facts, (facts.config.node, 1), 7, Scope::default()).is_some());
         (facts, outbox(), queries)
     }
 
@@ -355,6 +422,33 @@ mod tests {
             assert_eq!(queries.take(|_| true)[0].needs().is_some(), is_enough);
             queries.add(&facts, (facts.config.node, 1), 7, Scope::default());
         }
+    }
+
+    #[test]
+    fn an_answer_ahead_counts_for_its_own_request_in_the_current_era() {
+        let (mut facts, mut out, mut queries) = begin();
+        let (b, me): (NodeId, _) = ("b".parse().unwrap(), facts.config.node);
+        queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
+        let era = queries.era.as_ref().unwrap().id;
+        let needs = |queries: &mut Queries, facts: &Facts, (says, asks), era| {
+            queries.heard_ahead(
+                facts,
+                (says, JobId(1)),
+                era,
+                Held { ends: cut(5), retired_ms: None },
+            );
+            let query = queries.add(facts, asks, 8, Scope::default()).unwrap();
+            query.needs().map(|held| held.ends.clone())
+        };
+        assert_eq!(needs(&mut queries, &facts, ((b, 1), (b, 1)), era), Some(cut(5)));
+        assert_eq!(needs(&mut queries, &facts, ((b, 2), (b, 3)), era), None, "another request");
+        assert_eq!(needs(&mut queries, &facts, ((b, 4), (b, 4)), era + 1), None, "another era");
+        assert_eq!(needs(&mut queries, &facts, ((me, 5), (me, 5)), era), None, "no quorum");
+        facts.config.boot += 1;
+        assert_eq!(needs(&mut queries, &facts, ((b, 6), (b, 6)), era), None, "another mark");
+        facts.config.boot -= 1;
+        queries.count_again();
+        assert_eq!(needs(&mut queries, &facts, ((b, 7), (b, 7)), era), None, "a refilled member");
     }
 
     #[test]

@@ -25,7 +25,7 @@ use super::reading;
 use super::state::compacting::{self, Compacting};
 use super::state::epochs::kept_ms;
 use super::stream::{Step, Stream};
-use crate::slot_round::SlotRound;
+use crate::slot_round::{First, SlotRound};
 
 /// Pause between two looks for work, and after a compaction that has failed.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -179,10 +179,14 @@ impl Stream {
         }
         let panes = self.state.index.all_panes();
         let request = self.fold_request(facts.jobs[job].stream(), cut, batches, &panes, scope);
+        // No local fold waits for the ids of a slot that is being packed.
+        let first = if self.works_locally(facts, job) { First::Another } else { First::Worker };
         let Compacting { step, turns, .. } = self.state.compacting.as_deref_mut()?;
         let step = step.as_mut()?;
         let to = Some(Destination::Parts(step.names));
-        let round = step.round.insert(SlotRound::views(self.slots, &request, to).exclusive(SLICE));
+        let round = step.round.insert(
+            SlotRound::views(self.slots, &request, to).beginning_with(first).exclusive(SLICE),
+        );
         round.turns.clone_from(turns);
         None
     }

@@ -44,6 +44,18 @@ impl Stream {
         (first, bytes)
     }
 
+    /// Whether some batches are all posts, and none of a bulk publish.
+    pub(super) fn are_small(&self, facts: &Facts, job: JobId, batches: &BatchSet) -> bool {
+        batches.iter().all(|(edge, numbers)| {
+            let bytes = |number| {
+                reading::source(facts, job, *edge, number).map(|source| source.bytes as usize)
+            };
+            numbers.iter().all(|number| {
+                bytes(number).is_some_and(|bytes| !facts.config.memory.is_large_batch(bytes))
+            })
+        })
+    }
+
     /// The request for the events that some batches have in these panes, without views.
     pub(super) fn fold_request(
         &self,

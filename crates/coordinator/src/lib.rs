@@ -60,6 +60,7 @@ mod gate;
 mod gathering;
 mod hosts;
 mod late;
+mod local;
 mod new_views;
 mod outbox;
 mod pace;
@@ -88,6 +89,7 @@ mod turns;
 mod unmatched;
 mod vacuum;
 mod views;
+mod warmth;
 
 use ended::Ended;
 use events::{Reads, Searched};
@@ -154,6 +156,9 @@ impl Streams {
         stream.give_up_frozen(facts, out, job);
         stream.give_up_dropped(log.stream());
         stream.deliver(facts, out, job);
+        if !is_suspended {
+            stream.warm_index(facts, out, job, &mut self.reads);
+        }
         if matches!(stream.step, Step::Fold { .. }) && is_suspended {
             // The next owners would crash, too.
             stream.step = Step::Idle;

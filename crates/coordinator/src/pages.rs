@@ -1,4 +1,4 @@
-//! Clients that wait for rows from the host of a shard.
+//! Clients that wait for rows from the hosts of shards.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,47 +8,77 @@ use cortado_core::coordinator::{Facts, Origin, Outbox, ShardRequest};
 use cortado_protocol::client::{ClientResponse, ErrorKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::StreamResponse;
-use cortado_protocol::view::ViewResponse;
-use cortado_protocol::{Edge, JobId, NodeId, Slot, SlotSet};
+use cortado_protocol::view::{FoundPages, ViewResponse};
+use cortado_protocol::{Edge, JobId, NodeId, Slot, SlotSet, frame};
 
 use crate::errors::refuse;
 use crate::slot_round::SlotRound;
 
 /// By then the client's node has asked again.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// Look-ups that are found wait so long for the other hosts.
+const OTHERS_WITHIN: Duration = Duration::from_millis(100);
+/// After this time, the look-ups of a request ask one by one.
+const ANY_WITHIN: Duration = Duration::from_secs(1);
 
-/// One client's request to one host.
+/// A host, some of its shards, and what it is to do with them.
+type AtHost = (NodeId, SlotSet, ShardRequest);
+
+/// What a client waits for.
+pub(super) enum Wanted {
+    /// The answer of one host.
+    Page(AtHost),
+    /// The pages that some hosts find in time.
+    LookUps(Vec<AtHost>),
+}
+
+/// One client's request.
 pub(super) struct Read {
     origin: Origin,
     pub(super) job: JobId,
-    pub(super) host: NodeId,
+    /// The host of its page; `None` if it has look-ups.
+    pub(super) host: Option<NodeId>,
     /// Its snapshot, unless it reads a baseline.
     pub(super) snapshot: Option<u64>,
     round: SlotRound,
     since: Duration,
 }
 
-/// The reads by the numbers of their requests.
+/// The reads, each by the number of its first request.
 #[derive(Default)]
 pub(super) struct Pages(BTreeMap<u64, Read>);
 
 impl Pages {
-    /// Asks a host for the answer to a client.
+    /// Asks the hosts for the answer to a client.
     pub(super) fn ask(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         (origin, job): (Origin, JobId),
         snapshot: Option<u64>,
-        request: (NodeId, SlotSet, ShardRequest),
+        wanted: Wanted,
     ) {
-        let (host, round) = (request.0, SlotRound::at_hosts([request]));
+        let (host, round) = match wanted {
+            Wanted::Page(request) => (Some(request.0), SlotRound::at_hosts([request])),
+            Wanted::LookUps(requests) => (None, SlotRound::at_hosts(requests)),
+        };
         let mut read = Read { origin, job, host, snapshot, round, since: facts.now };
         read.round.ask(facts, out, job);
         match read.round.asked.keys().next() {
             Some(&attempt) => _ = self.0.insert(attempt, read),
             None => read.fail(out, true),
         }
+    }
+
+    /// The read that waits for the request with this number.
+    fn find(&mut self, attempt: u64) -> Option<(u64, &mut Read)> {
+        let (first, read) = self.0.range_mut(..=attempt).next_back()?;
+        read.round.asked.contains_key(&attempt).then_some((*first, read))
+    }
+
+    fn remove(&mut self, attempt: u64) -> Option<Read> {
+        let (first, _) = self.find(attempt)?;
+        self.0.remove(&first)
     }
 
     /// A host sends a chunk of an output; returns whether that is for a client.
@@ -59,11 +89,11 @@ impl Pages {
         chunk: (u32, u32),
         bytes: &Bytes,
     ) -> bool {
-        let Some(read) = self.0.get_mut(&attempt) else { return false };
+        let Some((first, read)) = self.find(attempt) else { return false };
         read.round.take(attempt, slot, chunk, bytes.clone());
-        if let Some((response, tail)) = read.round.outputs().ok().and_then(|mut all| all.pop()) {
-            out.answer(read.origin, response, tail);
-            self.0.remove(&attempt);
+        if read.round.open.is_empty() {
+            read.answer(out);
+            self.0.remove(&first);
         }
         true
     }
@@ -76,13 +106,13 @@ impl Pages {
         attempt: u64,
         missing: &[EdgeCoverage],
     ) -> Option<Read> {
-        let read = self.0.remove(&attempt)?;
+        let read = self.remove(attempt)?;
         let is_gone = |part: &EdgeCoverage| {
             let first = facts.retention.floors(read.job).zip(part.coverage.iter().next());
             part.edge == Edge::JOB
                 || first.is_some_and(|(floors, first)| floors.is_gone(part.edge, first))
         };
-        if missing.is_empty() || missing.iter().any(is_gone) {
+        if read.host.is_none() || missing.is_empty() || missing.iter().any(is_gone) {
             read.fail(out, true);
             return None;
         }
@@ -91,8 +121,10 @@ impl Pages {
 
     /// The rows can't be computed.
     pub(super) fn on_failed(&mut self, out: &mut Outbox, attempt: u64, why: &str) {
-        if let Some(read) = self.0.remove(&attempt) {
-            refuse(out, read.origin, ErrorKind::Ended, why);
+        match self.remove(attempt) {
+            Some(read) if read.host.is_some() => refuse(out, read.origin, ErrorKind::Ended, why),
+            Some(read) => read.answer(out),
+            None => {}
         }
     }
 
@@ -104,14 +136,38 @@ impl Pages {
     pub(super) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         self.0.retain(|_, read| facts.now < read.since + PATIENCE);
         self.0.values_mut().for_each(|read| read.round.ask(facts, out, read.job));
-        let broken = self.0.extract_if(.., |_, read| read.round.is_broken);
+        let broken =
+            self.0.extract_if(.., |_, read| read.round.is_broken || read.is_held_up(facts.now));
         broken.for_each(|(_, read)| read.fail(out, false));
     }
 }
 
 impl Read {
-    /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone.
+    /// Whether it has look-ups, and waits no longer for a slow host.
+    fn is_held_up(&self, now: Duration) -> bool {
+        let patience = if self.round.done.is_empty() { ANY_WITHIN } else { OTHERS_WITHIN };
+        self.host.is_none() && now >= self.since + patience
+    }
+
+    /// Passes on what the hosts have sent.
+    fn answer(&self, out: &mut Outbox) {
+        if self.host.is_none() {
+            let found = self.round.outputs::<FoundPages>().unwrap_or_default().concat();
+            let response = ClientResponse::Stream(StreamResponse::View(ViewResponse::LookedUp));
+            out.answer(self.origin, response, frame::to_postcard(&found));
+        } else if let Some((response, tail)) =
+            self.round.outputs().ok().and_then(|mut all| all.pop())
+        {
+            out.answer(self.origin, response, tail);
+        }
+    }
+
+    /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone. Look-ups that were not
+    /// found learn that when they ask for their own pages.
     pub(super) fn fail(&self, out: &mut Outbox, is_gone: bool) {
+        if self.host.is_none() {
+            return self.answer(out);
+        }
         if is_gone && self.snapshot.is_some() {
             let expired = ClientResponse::Stream(StreamResponse::View(ViewResponse::Expired));
             return out.answer(self.origin, expired, Bytes::new());

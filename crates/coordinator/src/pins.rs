@@ -25,8 +25,8 @@ const PINNED_FOR: Duration = Duration::from_secs(15);
 const IN_USE_FOR: Duration = Duration::from_secs(1);
 /// How often a node tells the coordinator that it still reads a snapshot.
 const RENEW_EVERY: Duration = Duration::from_millis(250);
-/// Most snapshots that are kept.
-const PINS: usize = 1_024;
+/// Number of snapshots of each kind that are kept in any case.
+const PINS: usize = 768;
 /// Rows take about so many times the bytes of their runs.
 const COMPRESSION: u64 = 4;
 
@@ -38,6 +38,8 @@ pub(super) struct Pin {
     pub(super) owner: String,
     pub(super) hosts: Hosts,
     pub(super) views: BTreeMap<ViewId, Readable>,
+    /// Whether only look-ups by key have asked for it. Such snapshots are many, and soon done with.
+    pub(super) is_for_keys: bool,
 }
 
 impl Pin {
@@ -70,7 +72,7 @@ impl Pins {
         facts: &Facts,
         out: &mut Outbox,
         job: JobId,
-        mut pinned: Pinned,
+        (mut pinned, is_for_keys): (Pinned, bool),
         hosts: Hosts,
         origins: &[Origin],
     ) -> u64 {
@@ -79,7 +81,7 @@ impl Pins {
         log.inspect(|log| hide_acknowledged(log.stream(), &mut pinned.snapshot));
         let brief = log.and_then(|log| log.brief.as_ref());
         let owner = brief.map_or_default(|brief| brief.owner().to_owned());
-        let pin = Pin { coordinator, owner, hosts, views: pinned.views };
+        let pin = Pin { coordinator, owner, hosts, views: pinned.views, is_for_keys };
         let mut others = BTreeSet::from_iter(origins.iter().map(|(node, _)| *node));
         others.remove(&coordinator);
         if !others.is_empty() && pin.views.values().any(|view| view.sharding.shards > 0) {
@@ -102,10 +104,15 @@ impl Pins {
         self.0.entry((job, snapshot)).and_modify(|(used, _)| *used = now);
     }
 
-    /// Keeps the snapshot with this id. If they are too many, the older half goes.
+    /// Keeps the snapshot with this id. If they are too many, the older ones of each kind go.
     pub(super) fn keep(&mut self, now: Duration, id: (JobId, u64), pin: Pin) {
-        if self.0.len() >= 2 * PINS {
-            self.0 = self.take_by_last_use().into_iter().take(PINS).collect();
+        if self.0.len() >= 3 * PINS {
+            let (for_keys, others): (Vec<_>, Vec<_>) =
+                self.take_by_last_use().into_iter().partition(|(_, (_, pin))| pin.is_for_keys);
+            self.0 = [for_keys, others]
+                .into_iter()
+                .flat_map(|kind| kind.into_iter().take(PINS))
+                .collect();
         }
         if !pin.views.is_empty() {
             self.0.insert(id, (now, pin));
@@ -131,13 +138,15 @@ impl Pins {
     ) -> bool {
         let ClientRequest::Stream(job, StreamRequest::View(wanted)) = request else { return false };
         let answers = |host| !facts.members.is_lost(host) && !facts.gets_no_answer_of(host);
-        wanted.page().and_then(|page| self.0.get(&(*job, page.snapshot))).is_some_and(|(_, pin)| {
-            pin.coordinator != facts.config.node
-                && facts
-                    .check_right(caller, (*job, &pin.owner), (request.right(), Need::Own))
-                    .is_ok()
-                && pin.hosts.sharing(SlotSet::ALL).all(|(host, _)| answers(host))
-        })
+        wanted.snapshot().and_then(|snapshot| self.0.get(&(*job, snapshot))).is_some_and(
+            |(_, pin)| {
+                pin.coordinator != facts.config.node
+                    && facts
+                        .check_right(caller, (*job, &pin.owner), (request.right(), Need::Own))
+                        .is_ok()
+                    && pin.hosts.sharing(SlotSet::ALL).all(|(host, _)| answers(host))
+            },
+        )
     }
 
     /// A snapshot that is about to be read.

@@ -31,6 +31,7 @@ mod changes;
 mod checks;
 mod followers;
 mod image;
+mod rows;
 mod transactions;
 mod views;
 

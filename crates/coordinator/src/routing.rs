@@ -7,7 +7,6 @@ use cortado_protocol::client::ClientRequest;
 use cortado_protocol::peer::StreamNeeds;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
-use cortado_protocol::view::ViewRequest;
 use cortado_protocol::{JobId, NodeId, frame};
 
 use super::status::live_status;
@@ -87,6 +86,11 @@ impl StreamCoordinator for Streams {
             }
 
             // After these, it waits for another event.
+            Event::HeldAhead { origin, job, era, held } => {
+                if let Some(stream) = self.all.get_mut(&job) {
+                    stream.queries.heard_ahead(facts, (origin, job), era, held);
+                }
+            }
             Event::Forgotten(job) => {
                 self.all.remove(&job);
                 self.reads.forget(out, job);
@@ -161,10 +165,9 @@ impl StreamCoordinator for Streams {
     ) -> Answer {
         match request {
             // A node that has borrowed the snapshot may not know the stream.
-            StreamRequest::View(ViewRequest::Page { page, is_filtered, columns }) => {
-                self.page(facts, out, (origin, job), page, (is_filtered, columns))
+            StreamRequest::View(request) if request.snapshot().is_some() => {
+                self.read_snapshot(facts, out, (origin, job), request)
             }
-            StreamRequest::View(ViewRequest::Shards(page)) => self.shards(facts, out, job, &page),
             _ => self
                 .on_request(facts, out, (origin, job), request)
                 .unwrap_or_else(requests::refused),

@@ -47,7 +47,11 @@ impl Stream {
                 && self.state.manifest().is_some()
                 && includes(&read, &query.held)
             {
-                let slots = self.search(facts.jobs[job].stream(), probes, *end);
+                let times =
+                    Vec::from_iter(BTreeSet::from_iter(probes.iter().map(|probe| probe.at_ms)));
+                let request = self.search(facts.jobs[job].stream(), &times, probes, *end);
+                let slots = SlotRound::views(slots_of(probes, self.slots.len()), &request, None)
+                    .beginning_with(self.place_search(facts, job));
                 query.attempt = reads.search(facts, out, job, slots).map(|id| Attempt {
                     id,
                     read: read.clone(),
@@ -70,16 +74,22 @@ impl Stream {
 
     /// The slots have ended a search.
     pub(super) fn on_searched(&mut self, id: u64, outcome: Result<Found, ClientError>) {
+        self.warmth.on_searched(id, outcome.is_ok());
         let mut attempts = self.queries.iter_mut().flat_map(|query| &mut query.attempt);
         if let Some(attempt) = attempts.find(|attempt| attempt.id == id) {
             attempt.outcome = Some(outcome);
         }
     }
 
-    /// The work of the slots for a search.
-    fn search(&self, log: &StreamLog, probes: &[Probe], end: Option<Position>) -> SlotRound {
+    /// The work of the slots for a search of ids with these times, which are in ascending order.
+    pub(super) fn search(
+        &self,
+        log: &StreamLog,
+        times: &[i64],
+        probes: &[Probe],
+        end: Option<Position>,
+    ) -> FoldRequest {
         let (cut, mut near) = (self.state.cut(), BatchSet::new());
-        let times = Vec::from_iter(BTreeSet::from_iter(probes.iter().map(|probe| probe.at_ms)));
         for close in times.chunk_by(|a, b| b.saturating_sub(*a) <= self.plan.reach_ms()) {
             let span = self.plan.span_of(close[0], close[close.len() - 1]);
             // An event of a later time has taken its id, too.
@@ -90,7 +100,7 @@ impl Stream {
             };
             batch_set::extend(&mut near, &batches);
         }
-        let request = FoldRequest {
+        FoldRequest {
             cut,
             batches: BatchSet::new(),
             near: self.state.mark_mixed_keys(log, &self.plan, near, true),
@@ -98,7 +108,6 @@ impl Stream {
             scope: Scope::Find(probes.to_vec(), end),
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),
-        };
-        SlotRound::views(slots_of(probes, self.slots.len()), &request, None)
+        }
     }
 }

@@ -46,6 +46,17 @@ pub(crate) struct Assignment {
     workers: Vec<(NodeId, SlotSet)>,
 }
 
+/// Which owner of a slot is asked first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum First {
+    /// Its first worker.
+    #[default]
+    Worker,
+    ThisNode,
+    /// The first worker that is not this node.
+    Another,
+}
+
 /// One round of work on a set of slots.
 #[derive(Debug)]
 pub(crate) struct SlotRound {
@@ -54,6 +65,7 @@ pub(crate) struct SlotRound {
     wanted: Bytes,
     pub(crate) open: SlotSet,
     pub(crate) asked: BTreeMap<u64, WorkRequest>,
+    first: First,
     pub(crate) turns: Turns,
     /// Chunks of outputs, by attempt and slot.
     chunks: BTreeMap<(u64, Slot), Vec<Option<Bytes>>>,
@@ -122,6 +134,10 @@ impl SlotRound {
         Self { exclusive: Some(slots), ..self }
     }
 
+    pub(crate) fn beginning_with(self, first: First) -> Self {
+        Self { first, ..self }
+    }
+
     /// The outputs in the order of their slots.
     pub(crate) fn outputs<T: serde::de::DeserializeOwned>(
         &self,
@@ -159,6 +175,7 @@ impl SlotRound {
             wanted,
             open,
             asked,
+            first: First::Worker,
             turns,
             chunks,
             done,
@@ -325,7 +342,13 @@ impl SlotRound {
         let owner = |slot, turn| placement.workers(slot).cycle().nth(turn).unwrap_or(me);
         let mut wanted: BTreeMap<_, SlotSet> = BTreeMap::new();
         for slot in self.unasked().iter() {
-            wanted.entry((false, owner(slot, self.turns.of(slot)))).or_default().insert(slot);
+            let first = placement.workers(slot).position(|owner| match self.first {
+                First::Worker => true,
+                First::ThisNode => owner == me,
+                First::Another => owner != me,
+            });
+            let turn = first.unwrap_or(0) + self.turns.of(slot);
+            wanted.entry((false, owner(slot, turn))).or_default().insert(slot);
         }
         if let Some(most) = self.exclusive {
             wanted.retain(|(_, node), _| self.asked.values().all(|asked| asked.node != *node));

@@ -140,7 +140,15 @@ impl Stream {
                 let pin = is_pinned
                     .then(|| PinnedCut::of(&pinned, manifest, self.state.checkpoint_ballot()));
                 let hosts = self.state.views.live.as_ref().map(|live| live.hosts.clone());
-                let id = pins.answer(facts, out, job, pinned, hosts.unwrap_or_default(), &origins);
+                let is_for_keys = alike.iter().all(|query| matches!(query.scope.kind, Kind::Keys));
+                let id = pins.answer(
+                    facts,
+                    out,
+                    job,
+                    (pinned, is_for_keys),
+                    hosts.unwrap_or_default(),
+                    &origins,
+                );
                 pin.into_iter().for_each(|pin| self.pinned_cuts.keep(facts.now, id, pin));
             }
         }
@@ -159,11 +167,12 @@ impl Stream {
             facts.check_nothing_lost()?;
             self.pace.queried(facts.now);
         }
-        if !self.queries.add(facts, origin, id, scope) {
-            return Err(ClientError::unavailable("many queries wait: try again"));
-        }
+        let query = self.queries.add(facts, origin, id, scope);
+        let query =
+            query.ok_or_else(|| ClientError::unavailable("many queries wait: try again"))?;
+        let answer = if query.needs().is_some() { Answer::AfterSteps } else { Answer::Later };
         self.queries.go_on(facts, out, job, &self.state.cut());
-        Ok(Answer::Later)
+        Ok(answer)
     }
 
     /// The events of some times at the cut of a pinned snapshot.

@@ -34,6 +34,7 @@ use crate::hosts::ShardHosts;
 use crate::pinned_cuts::PinnedCuts;
 use crate::relay::Relay;
 use crate::slot_round::SlotRound;
+use crate::warmth::Warmth;
 
 /// One stream.
 pub(super) struct Stream {
@@ -80,6 +81,7 @@ pub(super) struct Stream {
     pub(super) relay: Relay,
     pub(super) pace: Pace,
     pub(super) hosts: ShardHosts,
+    pub(super) warmth: Warmth,
     /// The entries that are missing here.
     pub(super) gathering: Gathering,
     /// When rounds may begin, and how long windows wait for them.
@@ -245,6 +247,7 @@ impl Stream {
             relay: Relay::default(),
             pace: Pace::default(),
             hosts: ShardHosts::default(),
+            warmth: Warmth::default(),
             set: None,
             deliveries: Deliveries::default(),
             gathering: Gathering::new(now),

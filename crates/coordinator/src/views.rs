@@ -12,7 +12,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::ViewId;
 use cortado_protocol::{Coverage, Edge, JobId, Slot, SlotSet};
 use cortado_stream::{Attachment, EncodedRound, OutputBatch};
-use cortado_views::{Absorbed, Resharding};
+use cortado_views::{Absorbed, Hosts, Resharding};
 
 use super::reading;
 use super::state::views::{Live, NextFold, ViewStep, ViewsError};
@@ -43,7 +43,7 @@ enum Turn {
     Publish,
     /// Reserve entries for the smallest merge.
     Merge,
-    /// The same for a merge that a statement or the stream's retention waits for.
+    /// The same for a merge that a save, a statement or the stream's retention waits for.
     CatchUp,
 }
 
@@ -208,8 +208,11 @@ impl Maintenance<'_> {
         self.plan_folds(out)?;
         self.plan_heritages();
         self.plan_sweeps();
-        if self.pauses_to_save() {
-            return Ok(self.save(out));
+        if self.save() {
+            return Ok(true);
+        }
+        if self.waits_for_flush() {
+            return Ok(self.flush(out));
         }
         self.plan_merges(false);
         self.merge(out, &|merge| !merge.is_logged);
@@ -305,10 +308,15 @@ impl Maintenance<'_> {
 
     /// A round in which the hosts of some shards work on their shares.
     fn at_hosts(&self, shards: SlotSet, work: impl Fn(SlotSet) -> ShardWork) -> SlotRound {
+        self.at(&self.live.hosts, shards, work)
+    }
+
+    /// The same for other hosts than those of the views.
+    fn at(&self, hosts: &Hosts, shards: SlotSet, work: impl Fn(SlotSet) -> ShardWork) -> SlotRound {
         let coordinator = self.facts.config.node;
         let request =
             |(host, share)| (host, share, ShardRequest { coordinator, work: work(share) });
-        SlotRound::at_hosts(self.live.hosts.sharing(shards).map(request))
+        SlotRound::at_hosts(hosts.sharing(shards).map(request))
     }
 
     /// The hosts of some shards are about to keep something under a name.
@@ -343,7 +351,10 @@ impl Maintenance<'_> {
                 self.commit_sweep(view, rows);
             }
             ViewStep::Succeed => {}
-            ViewStep::Save(manifest) => (self.live.manifest, self.live.unsaved) = (*manifest, None),
+            ViewStep::Save => self.live.frozen = None,
+            ViewStep::Checkpoint(manifest) => {
+                (self.live.manifest, self.live.frozen, self.live.unsaved) = (*manifest, None, None)
+            }
             ViewStep::Add(view) => {
                 self.log.views.get(view).into_iter().for_each(|view| self.add(view))
             }

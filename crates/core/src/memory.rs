@@ -24,6 +24,9 @@ const TASK: usize = 512 << 10;
 /// The bytes of a batch that is no post any more.
 pub(crate) const LARGE_BATCH: usize = 64 << 10;
 
+/// The input of a task that takes about as long as its way to another thread and back.
+pub(crate) const TINY_BYTES: usize = 16 << 10;
+
 /// Most jobs that are kept, and the memory that is reckoned for each.
 const KEPT_JOBS: usize = 10_000;
 const KEPT_JOB_BYTES: usize = 4 << 10;
@@ -92,6 +95,11 @@ impl Budget {
     /// For the runs in memory that snapshots keep.
     pub fn view_pins(&self) -> u64 {
         (self.streams / 8) as u64
+    }
+
+    /// For the open blocks of all views.
+    pub(crate) fn view_cache(&self) -> usize {
+        self.streams / 8
     }
 
     /// Bytes of events, as they were sent, that go into one part of a stream.

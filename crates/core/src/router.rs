@@ -155,7 +155,7 @@ impl Core {
             handoff: Handoff::default(),
             transfers: Transfers::default(),
             copied_segments: CopiedSegments::default(),
-            slot_tasks: SlotTasks::default(),
+            slot_tasks: SlotTasks::new(&config.memory),
             coordination: Coordination::default(),
             streams: Box::new(streams),
             answers: Answers::default(),

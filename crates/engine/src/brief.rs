@@ -203,6 +203,12 @@ impl BriefPlan {
         plan.tables.iter().all(is_by_key).then_some(ranges)
     }
 
+    /// Whether it reads tables, and looks up the rows of each by key.
+    #[must_use]
+    pub fn is_by_key(&self) -> bool {
+        !self.inputs.is_empty() && self.inputs.iter().all(|input| input.keys.is_some())
+    }
+
     /// Whether those of some tables that it reads whole are small enough.
     #[must_use]
     pub fn may_take(&self, tables: &BTreeMap<String, StoredTable>) -> bool {

@@ -49,16 +49,14 @@ mod visit;
 
 use std::io;
 use std::net::SocketAddr;
-use std::ops::Deref;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 
 use cortado_engine::sql::SqlState;
 use cortado_postgres::Failure;
 use cortado_protocol::rights::{Caller, Role};
 use cortado_session::inside::Inside;
 use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use datasets::cleanup::clean_up;
@@ -70,28 +68,22 @@ use site::Site;
 use sql::abandoned;
 pub use tls::{Certificate, CertificateError};
 
-/// Serves HTTP on a thread of its own, so that HTTP requests and batches do not delay each other. Dropping it
-/// ends the thread.
+/// Serves HTTP on threads of its own, so that HTTP requests and batches do not delay each other. Dropping it
+/// closes its ports and connections.
 pub struct Http {
     site: Arc<Site>,
     addr: Option<SocketAddr>,
     stopping: watch::Sender<bool>,
-    runtime: tokio::runtime::Handle,
-    thread: Option<JoinHandle<()>>,
+    runtime: &'static Handle,
 }
 
 impl Http {
     /// Starts to listen. Until [`Http::started`], only the health of the node is answered.
-    /// The thread drives `runtime`, and drops it at its end. That drop must not wait for tasks that block.
     ///
     /// # Errors
     /// If the port can't be used, or the system refuses a thread.
-    pub fn open(
-        config: Config,
-        monitor: Arc<dyn Monitor>,
-        runtime: impl Deref<Target = Runtime> + Send + 'static,
-    ) -> io::Result<Self> {
-        let handle = runtime.handle().clone();
+    pub fn open(config: Config, monitor: Arc<dyn Monitor>) -> io::Result<Self> {
+        let handle = sql::threads::connections()?;
         let bind = |port: Option<u16>, purpose: &str| {
             let Some(addr) = port.map(|port| SocketAddr::new(config.bind, port)) else {
                 return Ok(None);
@@ -106,7 +98,7 @@ impl Http {
         let addr = http.as_ref().map(TcpListener::local_addr).transpose()?;
         let postgres = bind(config.pg_port, "PostgreSQL clients")?;
         let site = Arc::new(Site::new(config, monitor));
-        let (stopping, mut stop) = watch::channel(false);
+        let (stopping, stop) = watch::channel(false);
         if let Some(listener) = postgres {
             let (places, site) = (site.places.beside(site.config.spare_files), Arc::clone(&site));
             let why = format!("this node has {} connections", places.limit);
@@ -125,21 +117,16 @@ impl Http {
         let serve =
             move |socket, from| serve::http(socket, from, router.clone(), certificate.clone());
         let (places, refusal) = (site.places.clone(), serve::refusal(site.places.limit));
-        let served = async move {
-            match http {
-                Some(listener) => {
-                    serve::run(listener, (places, serve::UNACKNOWLEDGED), serve, refusal, stop)
-                        .await
-                }
-                None => _ = stop.changed().await,
-            }
-        };
-        let thread = std::thread::Builder::new().name("http".to_owned()).spawn(move || {
-            runtime.block_on(served);
-            // Does not wait for a check of a disk that hangs.
-            drop(runtime);
-        })?;
-        Ok(Self { site, addr, stopping, runtime: handle, thread: Some(thread) })
+        if let Some(listener) = http {
+            handle.spawn(serve::run(
+                listener,
+                (places, serve::UNACKNOWLEDGED),
+                serve,
+                refusal,
+                stop,
+            ));
+        }
+        Ok(Self { site, addr, stopping, runtime: handle })
     }
 
     /// The address of HTTP, with the real port; `None` without that port.
@@ -163,10 +150,16 @@ impl Http {
     /// From now on, all requests are answered.
     pub fn started(&self, started: Started) {
         let inside = Inside::new(Arc::clone(&started.node), Caller::new("", Role::Admin));
-        let abandoned = abandoned::take_over(&started.data, &inside, &self.runtime);
+        let abandoned = abandoned::take_over(&started.data, &inside, self.runtime);
         self.site.started(started);
         if let Ok(datasets) = self.site.datasets() {
-            self.runtime.spawn(clean_up(datasets, inside, abandoned));
+            let mut stop = self.stopping.subscribe();
+            self.runtime.spawn(async move {
+                tokio::select! {
+                    _ = clean_up(datasets, inside, abandoned) => {}
+                    _ = stop.changed() => {}
+                }
+            });
         }
     }
 }
@@ -179,10 +172,5 @@ fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
 impl Drop for Http {
     fn drop(&mut self) {
         self.stopping.send_replace(true);
-        if let Some(thread) = self.thread.take()
-            && thread.join().is_err()
-        {
-            tracing::error!("the thread of HTTP had failed");
-        }
     }
 }

@@ -46,8 +46,8 @@ pub(crate) async fn serve(site: Arc<Site>, socket: TcpStream) {
         if let Err(why) = waited.await {
             return Box::pin(connection.close(Some(why))).await;
         }
-        let (client, Ok(scheduler)) = (Arc::clone(&client), threads::scheduler()) else { return };
-        open = scheduler.spawn(async move { client.work(connection).await }).await.ok().flatten();
+        let client = Arc::clone(&client);
+        open = threads::begin_here(async move { client.work(connection).await }).await.flatten();
     }
 }
 

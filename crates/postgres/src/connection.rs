@@ -58,6 +58,9 @@ pub struct Connection {
     reported: Option<Variables>,
 }
 
+/// A longer message has no values for a look-up.
+const LOOK_UP_BYTES: usize = 4 << 10;
+
 type Columns = Vec<(String, Type)>;
 /// By their places, the declared digits of columns.
 type Digits = std::collections::BTreeMap<usize, u8>;
@@ -187,6 +190,10 @@ impl Connection {
         // A client may still send the rows of a `COPY` that has failed.
         if self.is_skipping || b"dcf".contains(&kind) {
             return self.wire.skip(bytes).await;
+        }
+        // Only a prepared look-up may stay.
+        if !b"BDES".contains(&kind) || bytes > LOOK_UP_BYTES || self.session.is_in_transaction() {
+            self.session.leave_connection().await;
         }
         if let Err(refused) = self.host.make_room(bytes).await {
             return self.wire.skip(bytes).await.and(Err(refused.into()));

@@ -468,6 +468,9 @@ pub enum PeerMessage {
         job: JobId,
         /// The number of the question.
         round: u64,
+        /// If the two nodes are a read quorum: the number under which the receiver may answer ahead, in the tail of a
+        /// [`PeerMessage::Ask`].
+        era: Option<u64>,
     },
     /// Answer to [`PeerMessage::AskHeld`].
     Held {
@@ -559,14 +562,14 @@ pub enum PeerMessage {
 /// What nodes tell each other about the shards of views. A coordinator *names* all that hosts keep in memory for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardMessage {
-    /// From a worker of a fold to a host. The tail has some bytes of the partial states for that host's shards.
-    Partials {
+    /// From a worker of a fold to a host. The tail has some bytes of a parcel for that host's shards.
+    Parcel {
         /// The node that has asked for the fold.
         coordinator: NodeId,
         /// Its name for the fold.
         fold: u64,
-        /// The slots from which they come.
-        slots: SlotSet,
+        /// What the parcel has.
+        cargo: Cargo,
         /// Where these bytes begin.
         offset: u64,
         /// The number of all bytes.
@@ -597,6 +600,15 @@ pub enum ShardMessage {
     Refer(u64),
     /// From that coordinator, if the workers may have copies that do not count. The node asks again.
     Recall(u64),
+}
+
+/// What a [`ShardMessage::Parcel`] has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cargo {
+    /// The partial states of these slots.
+    Partials(SlotSet),
+    /// The segments that a coordinator has made of a small fold.
+    Segments,
 }
 
 /// Asks which runs some shards of a view have in a snapshot.

@@ -226,6 +226,7 @@ impl ClientRequest {
                     | ViewRequest::Snapshot { .. }
                     | ViewRequest::SnapshotForKeys { .. }
                     | ViewRequest::Shards(_)
+                    | ViewRequest::LookUps { .. }
                     | ViewRequest::Workers
                     | ViewRequest::Page { is_filtered: true, .. },
                 )

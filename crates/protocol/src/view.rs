@@ -19,6 +19,8 @@ use crate::{Coverage, Edge, NodeId};
 pub const VIEWS: usize = 256;
 /// Most bytes of [`ViewSpec::definition`].
 pub const DEFINITION_BYTES: usize = 3 << 19;
+/// Most look-ups of one [`ViewRequest::LookUps`].
+pub const LOOK_UPS: usize = 256;
 /// A retention that no window outlives: about 270 years, in milliseconds.
 pub const FOREVER_MS: i64 = 100_000 * 86_400_000;
 /// The times of all events.
@@ -150,18 +152,50 @@ pub enum ViewRequest {
     Workers,
     /// Answered by [`ViewResponse::Unmatched`].
     Unmatched(ViewId),
+    /// Asks for the first pages of several look-ups, with one request to each host. Answered by [`ViewResponse::LookedUp`] or
+    /// [`ViewResponse::Expired`].
+    LookUps {
+        /// See [`Snapshot::id`].
+        snapshot: u64,
+        /// The view.
+        view: ViewId,
+        /// At most [`LOOK_UPS`].
+        wanted: Vec<LookUp>,
+    },
 }
 
 impl ViewRequest {
-    /// The page that it is about, if any.
+    /// The id of the snapshot whose rows it is about, if any.
     #[must_use]
-    pub const fn page(&self) -> Option<&PageRequest> {
+    pub const fn snapshot(&self) -> Option<u64> {
         match self {
-            Self::Page { page, .. } | Self::Shards(page) => Some(page),
+            Self::Page { page, .. } | Self::Shards(page) => Some(page.snapshot),
+            Self::LookUps { snapshot, .. } => Some(*snapshot),
             _ => None,
         }
     }
 }
+
+/// The rows that a query wants of a view, without those that `HAVING` hides.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LookUp {
+    /// Their keys.
+    pub range: KeyRange,
+    /// The places of the columns to compute.
+    pub columns: BTreeSet<usize>,
+}
+
+/// Some rows of a view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// The rows, as the engine encodes them.
+    pub rows: Bytes,
+    /// Where the next page begins, if there is one.
+    pub next: Option<Vec<u8>>,
+}
+
+/// The pages of some look-ups, each with the place of its look-up in the request.
+pub type FoundPages = Vec<(usize, Page)>;
 
 /// [Gaps](crate::gaps) that somebody has dealt with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -247,6 +281,9 @@ pub enum ViewResponse {
     Workers(Vec<Worker>),
     /// The kept events for which a view's copies of its joined tables have no partner, by pane.
     Unmatched(Vec<FailedEvents>),
+    /// The tail has [`FoundPages`]. A look-up whose key is tainted, whose page is large or fails, or whose host is slow, is left out.
+    /// Its query asks for its own [`ViewRequest::Page`].
+    LookedUp,
 }
 
 /// Where some rows of a view are, as of a snapshot.

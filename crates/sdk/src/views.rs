@@ -24,7 +24,7 @@ pub async fn ask(
     request: ViewRequest,
 ) -> Result<Option<(ViewResponse, Bytes)>, Error> {
     // A page also fails for a row that can't be computed.
-    let is_page = request.page().is_some();
+    let is_page = request.snapshot().is_some();
     match ask_stream(cluster, stream, StreamRequest::View(request)).await {
         Ok((StreamResponse::View(answer), tail)) => Ok(Some((answer, tail))),
         Ok(_) => Err(Error::unexpected()),

@@ -30,6 +30,8 @@ pub(crate) struct Environment {
     pub(crate) max_rejects: MaxRejects,
     /// Whether statements leave no kept results.
     pub(crate) keeps_nothing: bool,
+    /// Whether a look-up by key leaves one, too, although it needs no receipt.
+    pub(crate) keeps_look_ups: bool,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
     pub(crate) is_open_ended: bool,
     pub(crate) variables: Variables,

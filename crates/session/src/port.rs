@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_sdk::{Error, Reply, Requests};
+use futures_util::future::BoxFuture;
 
 use crate::Observer;
 
@@ -47,6 +48,16 @@ pub trait Port: Requests {
     /// Whether the nodes are to compute the next plan, however small it is. The simulator has no large ones.
     fn prefers_nodes(&self) -> bool {
         false
+    }
+
+    /// Whether the statement runs on a thread that serves connections. Only a look-up with a cached plan may stay there.
+    fn is_on_connection(&self) -> bool {
+        false
+    }
+
+    /// Moves the statement to a thread on which it may block.
+    fn leave_connection(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
     }
 
     /// Says that the statement is not brief, and waits until another such statement may run.

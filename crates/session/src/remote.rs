@@ -5,6 +5,7 @@ pub(crate) mod blocks;
 pub(crate) mod catalog;
 mod fetching;
 mod loads;
+pub(crate) mod look_ups;
 pub(crate) mod snapshots;
 mod transient;
 
@@ -17,25 +18,19 @@ use cortado_protocol::catalog::Name;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::job::{JobSpec, JobStatus};
 use cortado_protocol::part::PartId;
-use cortado_protocol::view::Snapshot;
 use cortado_protocol::{JobId, Rules};
 use cortado_sdk::Error;
 use cortado_sdk::requests::{self, status_after};
 use futures_util::TryFutureExt;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
 
 use self::catalog::{CatalogClient, unknown_outcome};
 use crate::job::{Done, Job, Purpose};
 use crate::listener::{Event, Listener};
 use crate::port::Port;
-use crate::shared::{Reach, Shared, round_time};
+use crate::shared::Shared;
 use crate::tables::Listed;
 use crate::terms::{self, Terms};
-use crate::views::named::NamedView;
-
-/// How long a statement waits for a snapshot that it may not need.
-const GUESS_TIME: Duration = Duration::from_secs(1);
 
 /// How long a request for the state of a job waits for news.
 const STATUS_WAIT: Duration = Duration::from_millis(500);
@@ -111,34 +106,6 @@ impl Remote {
         self.terms().await?;
         let listed = self.catalog.list().await?;
         Ok(self.begin_at(listed))
-    }
-
-    /// The same for a look-up that will probably read a view. One round gives the list, and a snapshot for keys of that view.
-    pub(crate) async fn begin_with(
-        &mut self,
-        NamedView { stream, id, .. }: &NamedView,
-    ) -> Result<(Listed, Option<Arc<Snapshot>>), Error> {
-        self.terms().await?;
-        let Self { port, shared, catalog, .. } = self;
-        let rounds = shared.joint(port.sender(), stream.job(), *id);
-        let both = async {
-            let (before, views) = (shared.listing(port.sender()).version(), [*id]);
-            // Only the list tells whether the statement needs that stream, and may hear of its errors.
-            let snapshot =
-                timeout(GUESS_TIME, snapshots::ask(&**port, stream, &views, &Reach::Keys));
-            let (listed, snapshot) = tokio::join!(catalog.list(), snapshot);
-            let (listed, snapshot) = (listed?, snapshot.ok().and_then(Result::ok).flatten());
-            // It may be older than the list. A new grant must not show rows that were deleted before it.
-            let end = listed.outboxes.get(&stream.job()).and_then(|outbox| outbox.end);
-            let fits = |snapshot: &Arc<Snapshot>| {
-                Some(listed.defined_at) <= before
-                    && end.is_none_or(|end| end.number == 0 || snapshot.outbox >= Some(end))
-            };
-            let snapshot = snapshot.filter(fits);
-            Ok::<_, Error>((listed, snapshot))
-        };
-        let (listed, snapshot) = rounds.join(round_time(), both).await?;
-        Ok((self.begin_at(listed), snapshot))
     }
 
     fn begin_at(&mut self, listed: Listed) -> Listed {

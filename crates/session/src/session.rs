@@ -101,6 +101,13 @@ impl Session {
         self
     }
 
+    /// Whether look-ups by key leave results, too, in a session [without receipts](Self::without_receipts). By default they don't.
+    #[must_use]
+    pub const fn keeping_look_ups(mut self, keeps: bool) -> Self {
+        self.env.keeps_look_ups = keeps;
+        self
+    }
+
     /// Lets a statement leave out so many malformed rows of its files. By default, one fails it.
     #[must_use]
     pub const fn rejecting(mut self, most: MaxRejects) -> Self {
@@ -189,6 +196,10 @@ impl Session {
             let message = "--detach needs a cluster: name its profile with --cluster";
             return Err(Error::bad_input(message.to_owned()));
         }
+        let is_query = matches!(script.statements().get(at), Some(Statement::Query(_)));
+        if !is_query || script.may_have_effects || self.block.is_some() {
+            self.leave_connection().await;
+        }
         self.runner.planner.machine.drop_downloads();
         // Nobody is left to begin a detached job again.
         let depth = if self.env.options.detach { Depth::AllRows } else { Depth::Sample };
@@ -209,6 +220,11 @@ impl Session {
         self.runner.planner.machine.drop_downloads();
         self.txn.end_statement();
         answer
+    }
+
+    /// See [`Port::leave_connection`](crate::Port::leave_connection).
+    pub async fn leave_connection(&mut self) {
+        self.txn.leave_connection().await;
     }
 
     /// Cancels the job of a statement that was given up. Returns its state, if a cluster has it: it may be done.

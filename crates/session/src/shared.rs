@@ -21,7 +21,7 @@ use cortado_protocol::Edge;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Footprint, Object};
 use cortado_protocol::rights::{Caller, Role};
-use cortado_protocol::view::{Snapshot, ViewId};
+use cortado_protocol::view::{LookUp, Page, Snapshot, ViewId};
 use cortado_sdk::Error;
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ use crate::views::cache::ViewCache;
 use cortado_rights::Rights;
 
 /// How long a statement waits for a round of others before it asks by itself.
-const ROUND_TIME: Duration = Duration::from_millis(100);
+const ROUND_TIME: Duration = Duration::from_millis(250);
 /// Most bytes of the inventories. That of a full catalog fits.
 const INVENTORY_BYTES: usize = 48 << 20;
 /// The same for the lists. Without its list, each statement would fetch the whole catalog.
@@ -70,7 +70,8 @@ pub struct Shared {
     listings: Weighed<Sight, Arc<Listing>>,
     queues: Weighed<(Caller, Subject), Queue>,
     snapshots: Weighed<(Sight, JobId, Vec<ViewId>, Reach), SnapshotRounds>,
-    joint: Weighed<(Sight, JobId, ViewId), JointRounds>,
+    /// Those of look-ups that also list the catalog are apart.
+    look_ups: Weighed<(Sight, JobId, ViewId, bool), LookUpRounds>,
     terms: Mutex<Option<(Terms, Instant)>>,
     /// The last rights that were read, with their text.
     rights: Mutex<Option<(String, Arc<Rights>)>>,
@@ -79,8 +80,17 @@ pub struct Shared {
 /// The outcome is `None` if the stream was dropped.
 pub(crate) type SnapshotRounds = Arc<Rounds<Option<Arc<Snapshot>>>>;
 
-/// Their outcome is a list, and a snapshot for look-ups if that goes with the list.
-pub(crate) type JointRounds = Arc<Rounds<(Listed, Option<Arc<Snapshot>>)>>;
+/// A statement has no wish if it does not know its keys yet.
+pub(crate) type LookUpRounds = Arc<Rounds<Arc<Found>, Option<LookUp>>>;
+
+/// What a round of look-ups has found.
+pub(crate) struct Found {
+    pub(crate) listed: Option<Listed>,
+    /// It goes with that list.
+    pub(crate) snapshot: Option<Arc<Snapshot>>,
+    /// By the places of their wishes.
+    pub(crate) pages: BTreeMap<usize, Page>,
+}
 
 /// Callers with the same sight get the same answers to their reads.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -123,7 +133,7 @@ impl Shared {
             inventories: Weighed::within(INVENTORY_BYTES),
             listings: Weighed::within(LISTING_BYTES),
             snapshots: Weighed::within(1 << 20),
-            joint: Weighed::within(1 << 20),
+            look_ups: Weighed::within(1 << 20),
             terms: Mutex::default(),
             rights: Mutex::default(),
         }
@@ -141,6 +151,12 @@ impl Shared {
     /// Like that function.
     pub fn script(&self, text: &str) -> Result<Script, Error> {
         self.plans.script(text)
+    }
+
+    /// The script of a text that need not be parsed again.
+    #[must_use]
+    pub fn known_script(&self, text: &str) -> Option<Script> {
+        self.plans.known_script(text)
     }
 
     pub(crate) fn listing(&self, caller: &Caller) -> Arc<Listing> {
@@ -162,8 +178,14 @@ impl Shared {
         self.snapshots.get_or_default((Sight::of(caller), stream, views.to_vec(), reach.clone()))
     }
 
-    pub(crate) fn joint(&self, caller: &Caller, stream: JobId, view: ViewId) -> JointRounds {
-        self.joint.get_or_default((Sight::of(caller), stream, view))
+    pub(crate) fn look_ups(
+        &self,
+        caller: &Caller,
+        stream: JobId,
+        view: ViewId,
+        lists: bool,
+    ) -> LookUpRounds {
+        self.look_ups.get_or_default((Sight::of(caller), stream, view, lists))
     }
 
     /// Where the small transactions of a caller meet.

@@ -31,7 +31,7 @@ use cortado_protocol::job::JobStatus;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::stream::StreamStatus;
 use cortado_protocol::time::ClusterTime;
-use cortado_protocol::view::Snapshot;
+use cortado_protocol::view::{LookUp, Page, Snapshot};
 use cortado_sdk::Error;
 use cortado_sdk::ambient::Reading;
 use cortado_sdk::clock::cluster_time;
@@ -99,11 +99,20 @@ struct Sight {
     access: Option<Access>,
     /// Whether the transaction's list was confirmed after the statement began.
     is_fresh: bool,
-    /// The snapshot for keys of a view that has come with that list.
+    /// The snapshot for keys of a view that the statement has begun with. It goes with the list, if there is one.
     cut: Option<(NameId, Arc<Snapshot>)>,
+    /// The first page of a look-up in that snapshot.
+    page: Option<(Arc<Snapshot>, (LookUp, Page))>,
 }
 
 impl Transaction {
+    /// See [`Port::leave_connection`].
+    pub(crate) async fn leave_connection(&mut self) {
+        if let Some(port) = self.port().filter(|port| port.is_on_connection()) {
+            port.leave_connection().await;
+        }
+    }
+
     pub(crate) fn new(remote: Option<Remote>, shared: Arc<Shared>) -> Self {
         let (kept, blocks, temporary, private, catalog, events) = Default::default();
         let (visible, pins, contended, busy, is_restless) = Default::default();

@@ -7,10 +7,11 @@ use cortado_protocol::stream::Place;
 use cortado_protocol::view::ViewId;
 use cortado_stream::{Conflict, Cut, OutputRow, conflict_row};
 
+use crate::address::Address;
 use crate::error::TreeError;
 use crate::folded::{Counts, Folded, FoldedView, StatementCounts};
 use crate::lack::Lack;
-use crate::run::{Addition, Address, Run};
+use crate::run::{Addition, Run};
 use crate::shard::KeysByView;
 
 /// What a fold changes.

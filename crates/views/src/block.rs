@@ -7,6 +7,7 @@
 //! 4. the states.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use cortado_engine::view::View;
 use cortado_stream::Compressed;
@@ -19,6 +20,9 @@ type Time = [i64; 3];
 
 /// The bytes of the window with which a key ends.
 pub(crate) const WINDOW: usize = size_of::<i64>();
+
+/// The records from one restart point to the next.
+const RESTART_EVERY: usize = 32;
 
 /// A [`Partial`](super::Partial) in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,10 +96,19 @@ impl BlockWriter {
     }
 }
 
-/// A record of a block.
-pub(crate) struct BlockReader {
+/// A block that is decompressed.
+pub(crate) struct OpenBlock {
     bytes: Vec<u8>,
     times: Vec<Time>,
+    /// What comes before the first record.
+    start: Place,
+    /// Restart points: some records with their whole keys, from which a search goes on.
+    restarts: Vec<(Vec<u8>, Place)>,
+}
+
+/// A record of a block.
+pub(crate) struct BlockReader {
+    block: Arc<OpenBlock>,
     key: Vec<u8>,
     at: Place,
 }
@@ -119,16 +132,52 @@ impl Place {
     }
 }
 
-impl BlockReader {
-    /// The first record of a block.
-    pub(crate) fn open(block: &Compressed) -> Result<Self, TreeError> {
+impl OpenBlock {
+    pub(crate) fn new(block: &Compressed) -> Result<Self, TreeError> {
         let bytes = block.bytes()?;
         let mut all = 0..bytes.len();
         let times = take_times(&bytes, &mut all).ok_or(TreeError::Malformed)?;
         let mut column = || take_bytes(&bytes, &mut all).ok_or(TreeError::Malformed);
-        let at = Place { rest: [column()?, column()?, column()?], ..Place::default() };
-        let mut reader = Self { bytes, times, key: Vec::new(), at };
+        let start = Place { rest: [column()?, column()?, column()?], ..Place::default() };
+        Ok(Self { bytes, times, start, restarts: Vec::new() })
+    }
+
+    /// The same block for many searches.
+    pub(crate) fn with_restarts(self) -> Result<Self, TreeError> {
+        let (mut reader, mut restarts, mut passed) =
+            (BlockReader::new(self.into())?, Vec::new(), 0);
+        while reader.advance()? {
+            passed += 1;
+            if passed % RESTART_EVERY == 0 {
+                restarts.push((reader.key.clone(), reader.at.clone()));
+            }
+        }
+        let block = Arc::into_inner(reader.block).expect("only the reader has it");
+        Ok(Self { restarts, ..block })
+    }
+
+    /// About how much memory it takes.
+    pub(crate) fn bytes(&self) -> usize {
+        let keys: usize = self.restarts.iter().map(|(key, _)| key.len()).sum();
+        self.bytes.len() + size_of_val(&self.times[..]) + size_of_val(&self.restarts[..]) + keys
+    }
+}
+
+impl BlockReader {
+    /// The first record of a block.
+    pub(crate) fn new(block: Arc<OpenBlock>) -> Result<Self, TreeError> {
+        let mut reader = Self { at: block.start.clone(), block, key: Vec::new() };
         if reader.advance()? { Ok(reader) } else { Err(TreeError::Malformed) }
+    }
+
+    /// Moves to the last restart point below `target`, if that lies ahead.
+    pub(crate) fn skip_towards(&mut self, target: &[u8]) {
+        let restarts = &self.block.restarts;
+        let below = &restarts[..restarts.partition_point(|(key, _)| **key < *target)];
+        if let Some((key, at)) = below.last().filter(|(key, _)| *key > self.key) {
+            self.key.clone_from(key);
+            self.at = at.clone();
+        }
     }
 
     #[inline]
@@ -138,8 +187,13 @@ impl BlockReader {
 
     #[inline]
     pub(crate) fn record(&self) -> Record<'_> {
-        let ([_, pane, stamp], state) = (self.times[self.at.time], self.at.state.clone());
-        Record { key: &self.key, pane, stamp: stamp.cast_unsigned(), state: &self.bytes[state] }
+        let ([_, pane, stamp], state) = (self.block.times[self.at.time], self.at.state.clone());
+        Record {
+            key: &self.key,
+            pane,
+            stamp: stamp.cast_unsigned(),
+            state: &self.block.bytes[state],
+        }
     }
 
     /// Moves to the next record; returns whether there is one.
@@ -162,10 +216,11 @@ impl BlockReader {
         let (mut at, mut has_left) = (self.at.clone(), false);
         while !has_left && !at.is_last() {
             let next = self.after(&at).ok_or(TreeError::Malformed)?;
-            let ([stored, ..], state) = (self.times[at.time], &self.bytes[at.state.clone()]);
+            let ([stored, ..], state) =
+                (self.block.times[at.time], &self.block.bytes[at.state.clone()]);
             let has_same_values = next.own.is_empty() && next.shared + WINDOW == self.key.len();
             let window = View::window_of(&stored.to_be_bytes());
-            if has_same_values && self.times[next.time][0] == stored
+            if has_same_values && self.block.times[next.time][0] == stored
                 || !take(Single { key: &self.key, window, state })
             {
                 break;
@@ -179,20 +234,20 @@ impl BlockReader {
     /// The record behind one with the present values; `None` if it is malformed.
     #[inline(always)]
     fn after(&self, at: &Place) -> Option<Place> {
-        let ([mut keys, mut numbers, mut states], bytes) = (at.rest.clone(), &self.bytes[..]);
+        let ([mut keys, mut numbers, mut states], bytes) = (at.rest.clone(), &self.block.bytes[..]);
         let (shared, own) = (take_len(bytes, &mut keys)?, take_bytes(bytes, &mut keys)?);
         let (time, state) = (take_len(bytes, &mut numbers)?, take_bytes(bytes, &mut states)?);
         let next = Place { shared, own, time, state, rest: [keys, numbers, states] };
-        (time < self.times.len() && shared <= self.key.len()).then_some(next)
+        (time < self.block.times.len() && shared <= self.key.len()).then_some(next)
     }
 
     #[inline(always)]
     fn enter(&mut self, next: Place) {
         self.key.truncate(next.shared);
         if !next.own.is_empty() {
-            self.key.extend_from_slice(&self.bytes[next.own.clone()]);
+            self.key.extend_from_slice(&self.block.bytes[next.own.clone()]);
         }
-        self.key.extend_from_slice(&self.times[next.time][0].to_be_bytes());
+        self.key.extend_from_slice(&self.block.times[next.time][0].to_be_bytes());
         self.at = next;
     }
 }
@@ -256,11 +311,39 @@ mod tests {
         writer.take().unwrap()
     }
 
+    fn open(block: &Compressed) -> Result<BlockReader, TreeError> {
+        BlockReader::new(OpenBlock::new(block)?.into())
+    }
+
+    #[test]
+    fn a_search_from_a_restart_point_passes_no_record_of_its_key() {
+        // Each key has several records, so some lie on both sides of a restart point.
+        let keys = Vec::from_iter((0..100).map(|number| format!("{:03}12345678", 2 * number)));
+        let panes = |key| (0..5).map(move |pane| Record { key, pane, stamp: 1, state: b"" });
+        let records = Vec::from_iter(keys.iter().map(String::as_bytes).flat_map(panes));
+        let block = OpenBlock::new(&write(&mut BlockWriter::default(), &records)).unwrap();
+        let block = Arc::new(block.with_restarts().unwrap());
+        for target in (0..199).map(|number| format!("{number:03}12345678")) {
+            let (mut reader, target) =
+                (BlockReader::new(Arc::clone(&block)).unwrap(), target.as_bytes());
+            reader.skip_towards(target);
+            let mut steps = 0;
+            while reader.key() < target {
+                steps += usize::from(reader.advance().unwrap());
+            }
+            assert_eq!(
+                reader.record(),
+                records[records.partition_point(|record| record.key < target)]
+            );
+            assert!(steps <= RESTART_EVERY, "{steps}");
+        }
+    }
+
     #[test]
     fn each_block_is_read_by_itself() {
         let mut writer = BlockWriter::default();
         for records in [&RECORDS[..], &RECORDS[1..]] {
-            let mut reader = BlockReader::open(&write(&mut writer, records)).unwrap();
+            let mut reader = open(&write(&mut writer, records)).unwrap();
             for record in records {
                 assert_eq!(reader.record(), *record);
                 assert_eq!(reader.advance(), Ok(*record != RECORDS[3]));
@@ -278,8 +361,7 @@ mod tests {
             // The next block may begin with the same key.
             (&[first, second], &[first.state], false),
         ] {
-            let mut reader =
-                BlockReader::open(&write(&mut BlockWriter::default(), records)).unwrap();
+            let mut reader = open(&write(&mut BlockWriter::default(), records)).unwrap();
             let mut states = Vec::new();
             let take = |record: Single<'_>| {
                 states.push(record.state.to_vec());
@@ -294,9 +376,6 @@ mod tests {
     #[test]
     fn a_block_that_is_cut_off_is_an_error() {
         let bytes = write(&mut BlockWriter::default(), &RECORDS).bytes().unwrap();
-        assert!(
-            (0..bytes.len())
-                .all(|len| BlockReader::open(&Compressed::of_bytes(&bytes[..len])).is_err())
-        );
+        assert!((0..bytes.len()).all(|len| open(&Compressed::of_bytes(&bytes[..len])).is_err()));
     }
 }

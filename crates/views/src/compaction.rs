@@ -10,10 +10,11 @@ use cortado_protocol::view::{UnknownColumns, ViewId};
 use cortado_stream::start_of;
 use serde::{Deserialize, Serialize};
 
+use crate::address::Address;
 use crate::block::Record;
 use crate::digests::DIGESTS;
 use crate::error::TreeError;
-use crate::run::{self, Addition, Address, NewSegments, Reading, Run, RunWriter};
+use crate::run::{self, Addition, NewSegments, Reading, Run, RunWriter};
 use crate::scan::{Group, Scan};
 use crate::shard::{Reached, Remaining, Sharding};
 
@@ -59,7 +60,7 @@ pub(crate) struct Aging {
 }
 
 /// What a host has done in a step.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Merged {
     /// The next segments of the new run.
     pub addition: Addition,
@@ -184,6 +185,12 @@ impl Compaction {
         }
         let (addition, segments) = writer.finish()?;
         Ok((Merged { addition, reached, unknown_aggregates: BTreeSet::new() }, segments))
+    }
+
+    /// Whether it writes runs to the log that are only in memory.
+    #[must_use]
+    pub fn is_flush(&self) -> bool {
+        self.is_logged && self.inputs.iter().any(Run::is_resident)
     }
 
     /// Takes in a host's step, whose segments are stored from an address on.

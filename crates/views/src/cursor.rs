@@ -1,13 +1,20 @@
 //! A position in a run, which only moves forward.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cortado_protocol::Slot;
 
-use crate::block::{BlockReader, Record, Single};
+use crate::address::Address;
+use crate::block::{BlockReader, OpenBlock, Record, Single};
+use crate::cache::Place;
 use crate::error::TreeError;
-use crate::run::{Address, Reading, Run};
+use crate::run::{Reading, Run};
 use crate::segment::{Block, blocks_of};
 use crate::shard::KeySet;
+
+/// A smaller block in memory is opened as soon as the cache could find it.
+const CACHED_BYTES: usize = 256;
 
 /// Reads a shard's records of one run in order. It reads nothing before the first [`Cursor::seek`].
 pub(crate) struct Cursor<'c> {
@@ -16,19 +23,76 @@ pub(crate) struct Cursor<'c> {
     shard: Slot,
     addresses: Vec<Address>,
     next_segment: usize,
-    /// The rest of the current segment.
-    blocks: std::vec::IntoIter<Block>,
+    segment: Option<Segment>,
     current: Option<BlockReader>,
-    /// The number of blocks that it has decompressed.
+    /// The number of blocks that it has entered.
     pub(crate) opened: usize,
+}
+
+/// The segment that a cursor is in.
+struct Segment {
+    place: Place,
+    /// The first key of each block.
+    firsts: Arc<[Bytes]>,
+    /// Empty while the cache has all that is needed.
+    blocks: Vec<Block>,
+    /// The first block that the cursor has not entered or passed.
+    next: usize,
+}
+
+impl Segment {
+    fn new(place: Place, reading: Reading<'_>) -> Result<Self, TreeError> {
+        let is_logged = matches!(place.0, Address::Log(..));
+        if is_logged && let Some(firsts) = reading.cache.firsts(place) {
+            return Ok(Self { place, firsts, blocks: Vec::new(), next: 0 });
+        }
+        let blocks = blocks_of(&(reading.load)(place.0, place.1)?)?;
+        let firsts = Arc::from_iter(blocks.iter().map(|block| block.first.clone()));
+        if is_logged {
+            reading.cache.keep_firsts(place, &firsts);
+        }
+        Ok(Self { place, firsts, blocks, next: 0 })
+    }
+
+    /// The first keys of the blocks that lie ahead.
+    fn rest(&self) -> &[Bytes] {
+        &self.firsts[self.next..]
+    }
+
+    /// The last of these blocks that begins below `target`, or else the first one. Only a search fills the cache, so that no
+    /// scan or merge empties it.
+    fn open_towards(
+        &mut self,
+        target: &[u8],
+        reading: Reading<'_>,
+    ) -> Result<Arc<OpenBlock>, TreeError> {
+        let below = self.rest().partition_point(|first| **first < *target);
+        let (number, place) = (self.next + below.saturating_sub(1), self.place);
+        self.next = number + 1;
+        let is_cached = matches!(place.0, Address::Log(..))
+            || self.blocks[number].records.0.len() >= CACHED_BYTES;
+        if is_cached && let Some(open) = reading.cache.block(place, number) {
+            return Ok(open);
+        }
+        if self.blocks.is_empty() {
+            self.blocks = blocks_of(&(reading.load)(place.0, place.1)?)?;
+        }
+        let open = OpenBlock::new(&self.blocks.get(number).ok_or(TreeError::Malformed)?.records)?;
+        if !is_cached || target.is_empty() {
+            return Ok(open.into());
+        }
+        let open = Arc::new(open.with_restarts()?);
+        reading.cache.keep_block(place, number, Arc::clone(&open));
+        Ok(open)
+    }
 }
 
 impl<'c> Cursor<'c> {
     pub(crate) fn new(run: &'c Run, shard: Slot, reading: Reading<'c>) -> Self {
         let stripes = run.stripes.iter().filter(|stripe| stripe.shards.contains(shard));
         let addresses = stripes.map(|stripe| stripe.address).collect();
-        let (next_segment, blocks, current) = Default::default();
-        Self { run, reading, shard, addresses, next_segment, blocks, current, opened: 0 }
+        let (next_segment, segment, current) = Default::default();
+        Self { run, reading, shard, addresses, next_segment, segment, current, opened: 0 }
     }
 
     /// The current key; `None` at the end.
@@ -72,9 +136,10 @@ impl<'c> Cursor<'c> {
 
     /// Moves to the first record whose key is not below `target`.
     pub(crate) fn seek(&mut self, target: &[u8]) -> Result<(), TreeError> {
-        if self.blocks.as_slice().first().is_some_and(|next| *next.first < *target) {
+        if self.later_blocks().first().is_some_and(|next| **next < *target) {
             self.current = None;
         }
+        self.current.iter_mut().for_each(|current| current.skip_towards(target));
         while self.key().is_none_or(|key| key < target) {
             self.step_towards(target)?;
             if self.current.is_none() {
@@ -97,16 +162,22 @@ impl<'c> Cursor<'c> {
 
     #[inline(never)]
     fn open_towards(&mut self, target: &[u8]) -> Result<(), TreeError> {
-        if self.blocks.len() == 0 && self.next_segment < self.segments() {
-            let segment = self.find_segment(target)?;
-            (self.blocks, self.next_segment) =
-                (blocks_of(&self.load(segment)?)?.into_iter(), segment + 1);
+        self.current = None;
+        if self.later_blocks().is_empty() && self.next_segment < self.segments() {
+            let number = self.find_segment(target)?;
+            (self.segment, self.next_segment) = (Some(self.segment(number)?), number + 1);
         }
-        let below = self.blocks.as_slice().partition_point(|block| *block.first < *target);
-        let block = self.blocks.nth(below.saturating_sub(1));
-        self.opened += usize::from(block.is_some());
-        self.current = block.map(|block| BlockReader::open(&block.records)).transpose()?;
+        if let Some(segment) = self.segment.as_mut().filter(|segment| !segment.rest().is_empty()) {
+            let block = segment.open_towards(target, self.reading)?;
+            self.current.insert(BlockReader::new(block)?).skip_towards(target);
+            self.opened += 1;
+        }
         Ok(())
+    }
+
+    /// The first keys of the rest of the current segment.
+    fn later_blocks(&self) -> &[Bytes] {
+        self.segment.as_ref().map_or(&[], Segment::rest)
     }
 
     /// The last of the remaining segments that begins below `target`, or else the first one.
@@ -114,28 +185,21 @@ impl<'c> Cursor<'c> {
         let (mut low, mut high) = (self.next_segment, self.segments());
         while high - low > 1 && !target.is_empty() {
             let middle = low.midpoint(high);
-            let first = || self.first_key(middle);
-            let is_below = match self.addresses[middle] {
-                Address::Log(edge, number) => {
-                    self.reading.fences.is_below((edge, number, self.shard), target, first)?
-                }
-                Address::Memory(_) => *first()? < *target,
-            };
-            if is_below { low = middle } else { high = middle }
+            if *self.first_key(middle)? < *target { low = middle } else { high = middle }
         }
         Ok(low)
     }
 
     /// The key with which a segment of the run begins.
     pub(crate) fn first_key(&self, segment: usize) -> Result<Bytes, TreeError> {
-        Ok(blocks_of(&self.load(segment)?)?.swap_remove(0).first)
+        Ok(self.segment(segment)?.firsts[0].clone())
     }
 
     pub(crate) fn segments(&self) -> usize {
         self.addresses.len()
     }
 
-    fn load(&self, segment: usize) -> Result<Bytes, TreeError> {
-        (self.reading.load)(self.addresses[segment], self.shard)
+    fn segment(&self, number: usize) -> Result<Segment, TreeError> {
+        Segment::new((self.addresses[number], self.shard), self.reading)
     }
 }

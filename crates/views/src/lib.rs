@@ -10,14 +10,15 @@
 //! and published rows come from one computation.
 
 mod absorb;
+mod address;
 mod baseline;
 mod block;
+mod cache;
 mod compaction;
 mod cursor;
 mod digests;
 mod error;
 mod failure;
-mod fences;
 mod fold;
 mod folded;
 mod heritage;
@@ -45,17 +46,18 @@ mod tree;
 mod view_row;
 
 pub use absorb::{Absorbed, absorb};
+pub use address::Address;
 pub use baseline::Baseline;
+pub use cache::BlockCache;
 pub use compaction::{Compaction, Heritage, Merged};
 pub use error::TreeError;
-pub use fences::Fences;
 pub use fold::{fold_slots, fold_views};
 pub use folded::{Counts, FoldRequest, Folded, FoldedView, Partial, Scope, StatementCounts};
 pub use lack::{Lack, Lacking, Unmatched};
 pub use manifest::{DISPLACED, Manifest, Refold, Resharding};
-pub use page::{Bookmark, Page, Pinned, Readable};
+pub use page::{Bookmark, Pinned, Readable};
 pub use revisions::{Label, next_view_id, row_key};
-pub use run::{Addition, Address, NewSegments, Reading, Run, Stripe};
+pub use run::{Addition, NewSegments, Reading, Run, Stripe};
 pub use shard::{Hosts, KeySet, KeysByView, Remaining, Sharding, join_keys};
 pub use shuffle::{Parcel, Report, Shuffle, merge_partials};
 pub use sweep::{Progress, Sweep, Swept};

@@ -17,12 +17,13 @@ use cortado_stream::{Compressed, Cut, StreamPlan, batch_set, start_of};
 use serde::{Deserialize, Serialize};
 
 use crate::absorb::{Absorbed, Added};
+use crate::address::Address;
 use crate::compaction::{Aging, Compaction, Heritage, Legacy};
 use crate::digests::Digests;
 use crate::failure::without_values;
 use crate::folded::{Counts, StatementCounts};
 use crate::manifest_format::{FieldsV24, FieldsV25, FieldsV26, Format};
-use crate::run::{Address, Run};
+use crate::run::Run;
 use crate::run_format;
 use crate::shard::KeysByView;
 use crate::sweep::{Progress, Sweep, Swept};
@@ -254,6 +255,19 @@ impl Manifest {
     pub fn resident_bytes(&self) -> u64 {
         let runs = self.trees.values().flat_map(|tree| &tree.runs);
         runs.filter(|run| run.is_resident()).map(|run| run.bytes).sum()
+    }
+
+    /// Lets a copy of an earlier state use its flushed runs. Returns whether the `present` one still flushes all its other runs.
+    pub fn follow_flushes(&mut self, present: &Self) -> bool {
+        self.trees.iter_mut().all(|(view, tree)| {
+            tree.install();
+            let goes_on = |merge: &&Compaction| {
+                merge.is_flush() && present.merge(*view, merge.id()).is_some()
+            };
+            let flushed = tree.compactions.iter().filter(goes_on).flat_map(|merge| &merge.inputs);
+            let flushed = BTreeSet::from_iter(flushed.map(|run| run.id));
+            tree.runs.iter().all(|run| !run.is_resident() || flushed.contains(&run.id))
+        })
     }
 
     /// Adds a view, and has it filled.

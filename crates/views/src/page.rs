@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use cortado_engine::view::{Having, StateColumns, Wanted};
 use cortado_protocol::limits::BATCH_BYTES;
-use cortado_protocol::view::{FailedEvents, KeyRange, Snapshot, ViewId};
+use cortado_protocol::view::{FailedEvents, KeyRange, Page, Snapshot, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet, frame};
 use cortado_stream::{Compressed, Cut};
 use serde::{Deserialize, Serialize};
@@ -106,15 +105,6 @@ impl Bookmark {
         let later = shards.minus(SlotSet::one(shard));
         Some(Self { shard, from: Vec::new(), later, is_first: false })
     }
-}
-
-/// Some rows of a view.
-#[derive(Debug)]
-pub struct Page {
-    /// The rows, as the engine encodes them.
-    pub rows: Bytes,
-    /// The encoded [`Bookmark`] of the next page, if there is one.
-    pub next: Option<Vec<u8>>,
 }
 
 impl Pinned {

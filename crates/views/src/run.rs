@@ -10,10 +10,11 @@ use cortado_engine::view::View;
 use cortado_protocol::{Coverage, Edge, Slot, SlotSet};
 use serde::{Deserialize, Serialize};
 
+use crate::address::Address;
 use crate::block::Record;
+use crate::cache::BlockCache;
 use crate::digests::DIGESTS;
 use crate::error::TreeError;
-use crate::fences::Fences;
 use crate::segment::SegmentWriter;
 use crate::shard::KeySet;
 
@@ -25,7 +26,7 @@ pub struct Reading<'r> {
     /// Reads a shard's segment of a stripe.
     pub load: &'r dyn Fn(Address, Slot) -> Result<Bytes, TreeError>,
     /// What earlier searches have learned.
-    pub fences: &'r Fences,
+    pub cache: &'r BlockCache,
     /// About the bytes of records or rows after which a step ends.
     pub step_bytes: usize,
 }
@@ -54,15 +55,6 @@ pub struct Stripe {
     pub shards: SlotSet,
     /// The bytes of the segments; 0 for one in the meta slot.
     pub bytes: u64,
-}
-
-/// Where the segments of a stripe are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Address {
-    /// They are the deltas of this entry.
-    Log(Edge, u64),
-    /// Their hosts keep them under this name.
-    Memory(u64),
 }
 
 /// Describes what a host has added to a run.

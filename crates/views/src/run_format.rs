@@ -6,7 +6,8 @@ use cortado_protocol::{Coverage, Edge, SlotSet};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::run::{self, Address, Bounds, Stripe};
+use crate::address::Address;
+use crate::run::{self, Bounds, Stripe};
 
 /// Most segments of a list. They stand for a terabyte.
 const SEGMENTS: u64 = 4 << 20;

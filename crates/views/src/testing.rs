@@ -9,23 +9,23 @@ use cortado_protocol::view::ViewId;
 use cortado_protocol::{Edge, Slot};
 
 use crate::absorb::{Absorbed, absorb};
+use crate::address::Address;
+use crate::cache::BlockCache;
 use crate::compaction::Compaction;
 use crate::error::TreeError;
-use crate::fences::Fences;
 use crate::folded::Folded;
 use crate::manifest::Manifest;
-use crate::run::{Address, NewSegments, Reading};
+use crate::run::{NewSegments, Reading};
 use crate::shuffle::merge_partials;
 
 /// The segments of one view.
-#[derive(Clone, Default)]
 pub struct Host {
     /// All that were ever made.
     pub segments: BTreeMap<(Address, Slot), Bytes>,
     /// How many were read from the log.
     pub loads: Cell<usize>,
     step_bytes: usize,
-    fences: Fences,
+    cache: BlockCache,
     entries: u64,
 }
 
@@ -33,7 +33,8 @@ impl Host {
     /// A host with steps of so many bytes.
     #[must_use]
     pub fn new(step_bytes: usize) -> Self {
-        Self { step_bytes, ..Self::default() }
+        let ((segments, loads), cache) = (Default::default(), BlockCache::within(16 << 20));
+        Self { segments, loads, step_bytes, cache, entries: 0 }
     }
 
     /// Does some work on the segments.
@@ -42,7 +43,7 @@ impl Host {
             self.loads.set(self.loads.get() + usize::from(matches!(address, Address::Log(..))));
             self.segments.get(&(address, shard)).cloned().ok_or(TreeError::Missing)
         };
-        work(Reading { view, load: &load, fences: &self.fences, step_bytes: self.step_bytes })
+        work(Reading { view, load: &load, cache: &self.cache, step_bytes: self.step_bytes })
     }
 
     /// Keeps a stripe in memory, and returns its name.

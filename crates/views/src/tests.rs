@@ -324,7 +324,7 @@ fn a_late_event_reads_few_segments_and_publishes_one_row() {
         "{:?}",
         bench.host.loads
     );
-    // The next search knows the fences.
+    // The next search finds most in the cache.
     bench.host.loads.set(0);
     bench.fold(vec![Event { hour: 0, who: 2_345, n: 7 }]);
     assert_eq!(bench.publish(), 1);
@@ -371,15 +371,13 @@ fn pages_of_several_keys_read_only_their_segments() {
         }
         rows
     };
-    // Such small steps give a page for each row. The first search finds the fences.
-    assert_eq!(read(&bench), 4);
+    // Such small steps give a page for each row. The first search fills the cache.
     bench.host.loads.set(0);
     assert_eq!(read(&bench), 4);
-    assert!(
-        bench.host.loads.get() < 40 && bench.host.segments.len() > 200,
-        "{:?}",
-        bench.host.loads
-    );
+    let loads = bench.host.loads.replace(0);
+    assert!(loads < 60 && bench.host.segments.len() > 200, "{loads}");
+    assert_eq!(read(&bench), 4);
+    assert_eq!(bench.host.loads.get(), 0);
 }
 
 #[test]

@@ -8,13 +8,14 @@ use cortado_stream::Cut;
 use serde::{Deserialize, Serialize};
 
 use crate::absorb::Added;
+use crate::address::Address;
 use crate::compaction::{Aging, Compaction, RETIRED};
 use crate::digests::{Digests, Owed};
 use crate::error::TreeError;
 use crate::lack::{Lack, Lacking, Unmatched};
 use crate::marks::Marks;
 use crate::page::Readable;
-use crate::run::{self, Address, Run, Void};
+use crate::run::{self, Run, Void};
 use crate::shard::{KeySet, Remaining, Sharding};
 use crate::sweep::{Progress, Sweep, Swept};
 

@@ -27,8 +27,8 @@ use cortado_protocol::job::{
     StageStatus, TableFiles, TableStatus, TableTotal,
 };
 use cortado_protocol::peer::{
-    Admission, Borrowing, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish, RosterNews,
-    ShardMessage, StreamAdmission, Work,
+    Admission, Borrowing, Cargo, EdgeCoverage, Fact, Hello, NotStored, PeerMessage, PlaceWish,
+    RosterNews, ShardMessage, StreamAdmission, Work,
 };
 use cortado_protocol::refill::{DiskMark, DiskStatus, RefillRequest, RefillStep};
 use cortado_protocol::rights::{Caller, Role};
@@ -483,10 +483,10 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         }),
         empty(PeerMessage::Shards(
             job,
-            ShardMessage::Partials {
+            ShardMessage::Parcel {
                 coordinator: "node-1".parse().unwrap(),
                 fold: 2,
-                slots: SlotSet::first(3),
+                cargo: Cargo::Partials(SlotSet::first(3)),
                 offset: 4,
                 len: 5,
             },
@@ -514,7 +514,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Shards(job, ShardMessage::Refer(2))),
         empty(PeerMessage::Shards(job, ShardMessage::Recall(2))),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
-        empty(PeerMessage::AskHeld { job, round: 2 }),
+        empty(PeerMessage::AskHeld { job, round: 2, era: Some(3) }),
         empty(PeerMessage::Held {
             job,
             round: 2,

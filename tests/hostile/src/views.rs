@@ -19,7 +19,7 @@ use cortado_stream::{
 use cortado_views::recount::{Extent, KeptEvents, LastRows, Partials, RecountedView};
 use cortado_views::testing::Host;
 use cortado_views::{
-    Address, Fences, FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, ViewRow,
+    Address, BlockCache, FoldRequest, Label, Manifest, Pinned, Progress, Reading, Scope, ViewRow,
     fold_views,
 };
 
@@ -177,7 +177,7 @@ fn read(view: &View, manifest: &Manifest, segment: &Bytes) -> (Option<Bytes>, Op
     let reading = Reading {
         view,
         load: &|_, _| Ok(segment.clone()),
-        fences: &Fences::default(),
+        cache: &BlockCache::within(1 << 20),
         step_bytes: STEP_BYTES,
     };
     let mut tree = manifest.trees[&ID].clone();

@@ -60,6 +60,7 @@ pub use aim::aimed_at;
 pub use checked::Checked;
 pub use data::Dataset;
 pub use loss::{Loss, Step};
+pub use meter::gateway::{GATEWAYS, gateway_costs, gateways_under_faults};
 pub use meter::progress::{batches_beside, read_beside_a_full_disk};
 pub use meter::{Cost, meter_costs};
 pub use outage::Outage;

@@ -1,5 +1,6 @@
 //! Counts what the requests to one meter cost, in a cluster of any size.
 
+pub(crate) mod gateway;
 pub(crate) mod progress;
 
 use std::cell::RefCell;
@@ -72,6 +73,8 @@ struct Client {
     publisher: Live<PublisherPort<'static>>,
     port: PublisherPort<'static>,
     plan: StreamPlan,
+    /// The node that it asks.
+    node: usize,
     coordinator: usize,
     /// The disk of each node.
     disks: Vec<Arc<MemStorage>>,
@@ -165,6 +168,7 @@ impl Client {
             publisher,
             port: port(),
             plan,
+            node,
             coordinator,
             disks,
             traffic,

@@ -25,7 +25,9 @@ fn phase_of(message: &PeerMessage, tail: &[u8]) -> Option<&'static str> {
                 ShardWork::Merge(_, merge, _) if merge.heritage.is_some() => "replacing",
                 ShardWork::Merge(..) => "merging",
                 ShardWork::Sweep(..) => "sweeping",
-                ShardWork::Page(..) | ShardWork::Baseline(..) => return None,
+                ShardWork::Page(..) | ShardWork::LookUps(..) | ShardWork::Baseline(..) => {
+                    return None;
+                }
             }
         }
         PeerMessage::Retire { .. } => "retiring",

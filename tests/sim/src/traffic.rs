@@ -18,10 +18,12 @@ pub enum Kind {
     Fold,
     /// A request for the blocks of a part.
     Pack,
-    /// Partial states.
+    /// Partial states, or the segments of a local fold.
     Partials,
     /// A request to make runs of them.
     Absorb,
+    /// A request to merge runs into the log.
+    Flush,
     /// Any other request to a host of shards.
     Shards,
     /// The answer of a worker or a host.
@@ -70,12 +72,12 @@ impl Traffic {
         let packs = || {
             matches!(frame::from_postcard(tail), Ok((FoldRequest { .. }, Destination::Parts(_))))
         };
-        let absorbs = || {
-            matches!(
-                frame::from_postcard(tail),
-                Ok(ShardRequest { work: ShardWork::Absorb { .. }, .. })
-            )
-        };
+        let of_shards =
+            || match frame::from_postcard(tail).map(|request: ShardRequest| request.work) {
+                Ok(ShardWork::Absorb { .. }) => Kind::Absorb,
+                Ok(ShardWork::Merge(_, merge, _)) if merge.is_logged => Kind::Flush,
+                _ => Kind::Shards,
+            };
         let kind = match message {
             M::Ping
             | M::DiskStatus(_)
@@ -95,10 +97,9 @@ impl Traffic {
             | M::Held { .. }
             | M::Shards(_, ShardMessage::Lend(_)) => Kind::Round,
             M::Work { work: Work::Direct, .. } if packs() => Kind::Pack,
-            M::Work { work: Work::Shards, .. } if absorbs() => Kind::Absorb,
             M::Work { work: Work::Views | Work::Direct, .. } => Kind::Fold,
-            M::Shards(_, ShardMessage::Partials { .. }) => Kind::Partials,
-            M::Work { work: Work::Shards, .. } => Kind::Shards,
+            M::Shards(_, ShardMessage::Parcel { .. }) => Kind::Partials,
+            M::Work { work: Work::Shards, .. } => of_shards(),
             M::Output { .. } | M::Outputs { .. } => Kind::Output,
             M::Work { work: Work::Stage(_), .. } => Kind::Stage,
             M::Shards(_, ShardMessage::Carry(_)) => Kind::Carry,
@@ -115,7 +116,7 @@ impl Traffic {
     }
 
     /// The messages of a kind.
-    pub fn of(&self, kind: Kind) -> impl Iterator<Item = &Sent> {
+    pub fn of(&self, kind: Kind) -> impl Iterator<Item = &Sent> + Clone {
         self.messages.iter().filter(move |sent| sent.kind == kind)
     }
 

@@ -1,7 +1,12 @@
 //! What the requests to one meter cost. A machine with few cores hides the busiest node, so the simulator counts.
 
+use std::collections::BTreeSet;
+
 use sim::traffic::{Kind, Traffic};
-use sim::{Cost, batches_beside, meter_costs, read_beside_a_full_disk};
+use sim::{
+    Cost, GATEWAYS, batches_beside, gateway_costs, gateways_under_faults, meter_costs,
+    read_beside_a_full_disk,
+};
 
 const REPLICAS: usize = 3;
 
@@ -16,7 +21,7 @@ fn slot_requests(cost: &Cost) -> usize {
 
 /// The requests to the hosts of shards.
 fn host_requests(cost: &Cost) -> usize {
-    count(cost, Kind::Shards) + count(cost, Kind::Absorb)
+    count(cost, Kind::Shards) + count(cost, Kind::Absorb) + count(cost, Kind::Flush)
 }
 
 /// The syncs and the messages of one post, on its way to the disks and into the view.
@@ -131,6 +136,38 @@ fn on_12_nodes() {
 #[test]
 fn on_48_nodes() {
     assert_costs(48);
+}
+
+#[test]
+fn a_gateway_at_one_of_three_nodes_waits_two_round_trips_for_a_total() {
+    let costs = gateway_costs(1, 3).expect("all totals are right");
+    let [after_post, beside_flushes, _] = &costs[..] else { panic!("three kinds") };
+    assert_eq!((after_post.hops, slot_requests(after_post)), (4, 0));
+    // A fold only waits for the entry that the coordinator is writing, which takes a round trip.
+    assert!(
+        count(beside_flushes, Kind::Flush) > 0 && beside_flushes.hops <= 6,
+        "{}",
+        beside_flushes.hops
+    );
+}
+
+#[test]
+fn look_ups_that_wait_together_take_one_request_to_each_host() {
+    for nodes in [3, 6] {
+        let together = gateway_costs(1, nodes).expect("all totals are right").remove(2);
+        // The first one begins a round alone, and all others share the next one.
+        let requests = together.traffic.of(Kind::Shards).map(|sent| sent.to);
+        let (all, hosts) = (requests.clone().count(), BTreeSet::from_iter(requests).len());
+        assert!(together.requests == GATEWAYS && hosts > 1 && all <= hosts + 1, "{all} to {hosts}");
+        assert_eq!(count(&together, Kind::Output), all);
+    }
+}
+
+#[test]
+fn gateways_get_their_own_totals_under_faults() {
+    for seed in 0..std::env::var("SEEDS").map_or(3, |seeds| seeds.parse().unwrap()) {
+        assert_eq!(gateways_under_faults(seed), Ok(()), "seed {seed}");
+    }
 }
 
 #[test]

@@ -39,10 +39,10 @@ fn a_query_by_key() {
 fn a_total() {
     let view = "CREATE MATERIALIZED VIEW totals AS SELECT subject, sum(cost) AS cost FROM usage GROUP BY ALL;";
     let total = "SELECT sum(cost) FROM totals WHERE subject = 'customer #'";
-    assert_role_takes_at_most(Role::Admin, &[SETUP, view].concat(), 3, total);
+    assert_role_takes_at_most(Role::Admin, &[SETUP, view].concat(), 2, total);
     // A client's rights need the list of the catalog. That shares a round with the cut once the node knows the look-up.
     let earlier = ["first", "second"].map(|name| total.replace("customer #", name) + ";").concat();
-    assert_takes_at_most_after(&[SETUP, view, &earlier].concat(), 3, total);
+    assert_takes_at_most_after(&[SETUP, view, &earlier].concat(), 2, total);
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_total_through_a_plain_view() {
                  CREATE VIEW costs AS FROM totals;
                  SELECT sum(cost) FROM costs WHERE subject = 'first';";
     let total = "SELECT sum(cost) FROM costs WHERE subject = 'customer #'";
-    assert_takes_at_most_after(&[SETUP, views].concat(), 3, total);
+    assert_takes_at_most_after(&[SETUP, views].concat(), 2, total);
 }
 
 #[test]

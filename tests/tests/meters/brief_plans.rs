@@ -199,12 +199,12 @@ fn typed_rows_have_the_bytes_of_a_result_file_in_every_format() {
         }
     }
     for format in ["text/csv", "application/x-ndjson"] {
-        let [typed, filed] = ["sql?keep=false", "sql"]
+        let [typed, filed] = ["sql?keep=false", "sql?keep=true"]
             .map(|path| meter.send_with("POST", path, ("Accept", format), EVERY_TYPE));
         assert_eq!((typed.status, &typed.body), (200, &filed.body));
     }
     let [typed, filed] =
-        ["sql?keep=false", "sql"].map(|path| meter.send("POST", path, EVERY_TYPE).json());
+        ["sql?keep=false", "sql?keep=true"].map(|path| meter.send("POST", path, EVERY_TYPE).json());
     assert_eq!([&typed, &filed].map(|answer| answer["receipt"].is_null()), [true, false]);
     assert_eq!(typed["rows"], filed["rows"]);
 }

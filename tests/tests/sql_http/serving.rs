@@ -65,12 +65,20 @@ fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id(cluster: Clu
     let (admin, reader) =
         (Caller::new(&cluster, "ops", "admin"), Caller::new(&cluster, "panel", "reader"));
     admin.rows(NUMBERS);
+    admin.rows("CREATE TABLE plans (id bigint PRIMARY KEY, name text); INSERT INTO plans VALUES (1, 'free')");
+    let by_key = "SELECT name FROM plans WHERE id = 1";
+    // The plan is made, made generic, and taken from the cache.
+    for look_up in [(); 3].map(|()| admin.ask("", by_key)) {
+        assert_eq!((&look_up["job"], &look_up["rows"][0][0]), (&Value::Null, &"free".into()));
+    }
     let queries = [
-        ("SELECT n FROM many WHERE n = 123456", "n\n123456\n"),
-        ("SELECT count(DISTINCT text) AS n FROM many", "n\n300000\n"),
+        ("", "SELECT n FROM many WHERE n = 123456", "n\n123456\n"),
+        ("", "SELECT count(DISTINCT text) AS n FROM many", "n\n300000\n"),
+        ("", "SELECT name FROM plans", "name\nfree\n"),
+        ("?keep=true", by_key, "name\nfree\n"),
     ];
-    for (sql, csv) in queries {
-        let kept = admin.ask("", sql);
+    for (options, sql, csv) in queries {
+        let kept = admin.ask(options, sql);
         let job = kept["job"].as_str().unwrap();
         assert!(kept["receipt"].as_str().unwrap().starts_with("complete"), "{kept}");
         cluster.cortado(&["verify", job]).run().ok();

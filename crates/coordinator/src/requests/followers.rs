@@ -13,6 +13,7 @@ use super::answer::now;
 use super::views::run;
 use crate::Streams;
 use crate::errors::refuse;
+use crate::pages::Wanted;
 
 /// Begins to read the baseline of an output. Returns `None` unless it is a view of which rows may be retired, and the
 /// reader has not begun with the published rows.
@@ -65,7 +66,7 @@ impl Streams {
                 let host =
                     self.hosts_of(facts, job).of(shard).map_or(coordinator, |(host, _)| host);
                 let request = (host, SlotSet::one(shard), ShardRequest { coordinator, work });
-                self.pages.ask(facts, out, (origin, job), None, request);
+                self.pages.ask(facts, out, (origin, job), None, Wanted::Page(request));
             }
             (Some(_), None) => {
                 after.join(&kept_from);

@@ -1,11 +1,9 @@
 //! Answers the requests of clients about views.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use cortado_core::coordinator::{
-    Answer, Facts, JobLog, NotReady, Origin, Outbox, PageWanted, Purpose, ShardRequest, ShardWork,
-    StreamLog, StreamTask, ViewTask, names,
+    Answer, Facts, JobLog, NotReady, Origin, Outbox, Purpose, StreamLog, StreamTask, ViewTask,
+    names,
 };
 use cortado_engine::Budget;
 use cortado_engine::sql::SqlState;
@@ -13,9 +11,7 @@ use cortado_protocol::catalog::NameId;
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
-use cortado_protocol::view::{
-    Acknowledgement, PageRequest, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec,
-};
+use cortado_protocol::view::{Acknowledgement, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
 use cortado_protocol::{JobId, SlotSet};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Hosts, Manifest, Pinned};
@@ -30,7 +26,7 @@ use crate::pages::Read;
 use crate::stream::Stream;
 use crate::{Streams, reading, snapshots, unmatched};
 
-fn response(response: ViewResponse) -> ClientResponse {
+pub(super) fn response(response: ViewResponse) -> ClientResponse {
     ClientResponse::Stream(StreamResponse::View(response))
 }
 
@@ -95,10 +91,9 @@ impl Streams {
             ViewRequest::Workers => {
                 now(response(ViewResponse::Workers(self.running(log, job)?.workers(facts, job))))
             }
-            ViewRequest::Page { page, is_filtered, columns } => {
-                self.page(facts, out, (origin, job), page, (is_filtered, columns))
+            ViewRequest::Page { .. } | ViewRequest::Shards(_) | ViewRequest::LookUps { .. } => {
+                self.read_snapshot(facts, out, (origin, job), request)
             }
-            ViewRequest::Shards(page) => self.shards(facts, out, job, &page),
             ViewRequest::List
             | ViewRequest::Snapshot { .. }
             | ViewRequest::SnapshotForKeys { .. }
@@ -171,49 +166,6 @@ impl Streams {
         if stream.plan.has_columns() { Ok(stream) } else { Err(no_columns()) }
     }
 
-    /// Says where the rows of a page and of all later ones are, if its snapshot is still there.
-    pub(crate) fn shards(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        job: JobId,
-        page: &PageRequest,
-    ) -> Answer {
-        let shards =
-            self.pins.get(facts, out, job, page.snapshot).map(|pin| pin.shards(facts, page));
-        now(response(shards.map_or(ViewResponse::Expired, ViewResponse::Shards)))
-    }
-
-    /// Asks the host of a shard for a page, if its snapshot is still there.
-    pub(crate) fn page(
-        &mut self,
-        facts: &Facts,
-        out: &mut Outbox,
-        (origin, job): (Origin, JobId),
-        page: PageRequest,
-        (is_filtered, columns): (bool, Option<BTreeSet<usize>>),
-    ) -> Answer {
-        let is_dropped =
-            |view| facts.jobs.get(job).is_some_and(|log| log.stream().views.is_gone(view));
-        let request = Some(page).filter(|page| !is_dropped(page.view)).and_then(|page| {
-            let pin = self.pins.get(facts, out, job, page.snapshot)?;
-            let (view, range) = (pin.views.get(&page.view)?, page.range.clone());
-            let start = view.bookmark(&range, &page.from)?;
-            let (host, own) = pin.hosts.of(start.shard)?;
-            let shards = own.and(start.shards());
-            let view = view.within(&range, shards);
-            let wanted = PageWanted { view, range, start, is_filtered, columns };
-            let work = ShardWork::Page(page.view, Box::new(wanted));
-            let request = ShardRequest { coordinator: pin.coordinator, work };
-            Some((page.snapshot, (host, shards, request)))
-        });
-        let Some((snapshot, request)) = request else {
-            return now(response(ViewResponse::Expired));
-        };
-        self.pages.ask(facts, out, (origin, job), Some(snapshot), request);
-        Answer::Later
-    }
-
     /// The host of a read can't get the logged segments of some shards, for example because its disk is full. The coordinator
     /// passes these shards on, and the client begins again.
     pub(crate) fn read_elsewhere(
@@ -230,7 +182,10 @@ impl Streams {
         }
         let shards = shards.minus(SlotSet::META);
         let at_host = |hosts: &Hosts| {
-            hosts.sharing(shards).find(|(node, _)| *node == host).map_or_default(|(_, share)| share)
+            hosts
+                .sharing(shards)
+                .find(|(node, _)| Some(*node) == host)
+                .map_or_default(|(_, share)| share)
         };
         // Several reads may fail at one host.
         let unmoved = at_host(self.shard_hosts(job).wanted(facts, job));
@@ -283,7 +238,7 @@ impl Streams {
             (Some(mut end), _) => {
                 end.snapshot.ended = true;
                 let hosts = self.hosts_of(facts, job);
-                self.pins.answer(facts, out, job, *end, hosts, &[origin]);
+                self.pins.answer(facts, out, job, (*end, false), hosts, &[origin]);
                 return;
             }
         };

@@ -91,7 +91,7 @@ pub(crate) struct Live {
     pub(crate) is_moving: bool,
     /// Whether a host has lost runs that only its memory had.
     pub(crate) is_lost: bool,
-    pub(crate) saving: Saving,
+    pub(crate) frozen: Option<Box<Frozen>>,
     /// The repairs that have begun since something waits for all views to be exact.
     pub(crate) repairs: u32,
     /// The number of the work whose turn is next.
@@ -138,15 +138,13 @@ impl NextFold {
     }
 }
 
-/// How far the runs in memory are on their way to the log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Saving {
-    #[default]
-    Idle,
-    /// Most of them are flushed while folds go on.
-    Ahead,
-    /// The rest is flushed, and folds wait.
-    Paused,
+/// The manifest as it was when a save began. It takes in the flushes of its runs, and is written after the last one.
+#[derive(Debug)]
+pub(crate) struct Frozen {
+    pub(crate) manifest: Manifest,
+    /// The outputs that were read then, and the checkpoint that was in force.
+    pub(crate) outputs: Vec<(Edge, u64)>,
+    pub(crate) checkpoint_ms: Option<i64>,
 }
 
 /// A step of the views.
@@ -164,8 +162,10 @@ pub(crate) enum ViewStep {
         rows: u64,
         name: u64,
     },
-    /// This manifest is written.
-    Save(Box<Manifest>),
+    /// The [`Frozen`] manifest is written.
+    Save,
+    /// This manifest is written with a checkpoint, and then replaces the present one.
+    Checkpoint(Box<Manifest>),
     /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
     Add(ViewId),
     Drop(ViewId),
@@ -184,8 +184,10 @@ pub(crate) struct Fold {
     pub(crate) refolded: Option<BatchSet>,
     /// Whether its events may be stored in other slots than those that fold them.
     pub(crate) has_mixed_keys: bool,
+    /// Whether this node makes the segments of all shards.
+    pub(crate) is_local: bool,
     pub(crate) shuffle: Shuffle,
-    /// The stamp of its runs, which it gets after its first phase, and the name of each view's run.
+    /// The stamp of its runs and the name of each view's run, which it gets after its first phase.
     pub(crate) stamp: u64,
     pub(crate) names: Vec<u64>,
     /// What its phases have found so far.

@@ -74,7 +74,7 @@ fn with_run(id: u64) -> Readable {
     let answer = frame::to_postcard(&folded);
     manifest.add_view(VIEW, &|_| BatchSet::new());
     manifest.progress.stamp = id - 1;
-    let absorbed = Host::default().absorb(&mut manifest, VIEW, &view, &answer).unwrap();
+    let absorbed = Host::new(1 << 20).absorb(&mut manifest, VIEW, &view, &answer).unwrap();
     manifest.folded(Cut::default(), absorbed);
     manifest.trees[&VIEW].readable()
 }
@@ -92,7 +92,13 @@ fn snapshots_beyond_their_memory_are_dropped_unless_they_are_in_use() {
             pins.keep(
                 Duration::from_secs(2 * id),
                 (job, id),
-                Pin { coordinator, owner: String::new(), hosts: Hosts::default(), views },
+                Pin {
+                    is_for_keys: false,
+                    coordinator,
+                    owner: String::new(),
+                    hosts: Hosts::default(),
+                    views,
+                },
             );
         }
         let now = Duration::from_secs(6);

@@ -12,6 +12,7 @@ use cortado_stream::Cut;
 use cortado_views::{FoldRequest, Refold, Scope, Tree};
 
 use super::Maintenance;
+use crate::slot_round::First;
 use crate::state::views::{Fold, Live, Target, ViewsError};
 use crate::stream::{Phase, Stream};
 
@@ -143,7 +144,8 @@ impl Maintenance<'_> {
         let scope = keys
             .map_or_else(|| Scope::Panes(panes.clone()), |keys| Scope::Keys(panes.clone(), keys));
         let request = self.stream.fold_request(self.log, cut, batches, &panes, scope);
-        let (fold, round) = self.first_phase(out, &FoldRequest { views, ..request }, bytes);
+        let (fold, round) =
+            self.first_phase(out, &FoldRequest { views, ..request }, bytes, First::Worker);
         self.begin_phase(fold, Phase::States, round);
         (self.live.has_just_refolded, self.live.has_passed_fill) = (true, is_repair);
         true

@@ -26,13 +26,14 @@ impl Maintenance<'_> {
         !is_over && self.merge(out, &|_| true)
     }
 
-    /// Goes on with the merges that a successor, shards or the stream's compaction wait for. Under load, smaller merges would
+    /// Goes on with the merges that a save, a successor, shards or the stream's compaction wait for. Under load, smaller merges would
     /// always come first.
     pub(super) fn catch_up(&mut self, out: &mut Outbox) -> bool {
         let compacting = self.stream.state.compacting();
         let moves_runs = compacting.is_some_and(|compacting| !compacting.output_floors.is_empty());
         let is_awaited = |merge: &Compaction| {
-            merge.heritage.is_some()
+            merge.is_flush()
+                || merge.heritage.is_some()
                 || merge.resharding.is_some()
                 || moves_runs && !merge.inputs.iter().all(Run::is_resident)
         };
@@ -98,7 +99,7 @@ impl Maintenance<'_> {
             match storage {
                 Storage::Memory(name) => self.commit_merge(view, id, steps, Address::Memory(name)),
                 Storage::Log { count, .. } if needed > count => {
-                    self.merge_of(view, id).into_iter().for_each(|merge| merge.entries = needed)
+                    self.merges_of(view, id).for_each(|merge| merge.entries = needed)
                 }
                 Storage::Log { edge, first, .. } => {
                     self.commit_merge(view, id, steps, Address::Log(edge, first))
@@ -126,13 +127,16 @@ impl Maintenance<'_> {
         first: Address,
     ) {
         (self.stream.trouble, self.stream.advanced_at) = (None, self.facts.now);
-        if let Some(merge) = self.merge_of(view, id) {
-            steps.into_iter().for_each(|step| merge.advance(step, first));
+        for merge in self.merges_of(view, id) {
+            steps.iter().for_each(|step| merge.advance(step.clone(), first));
         }
     }
 
-    fn merge_of(&mut self, view: ViewId, id: u64) -> Option<&mut Compaction> {
-        let tree = self.live.manifest.trees.get_mut(&view)?;
-        tree.compactions.iter_mut().find(|merge| merge.id() == id)
+    /// A view's merge with this id, in the present manifest and in the frozen one.
+    fn merges_of(&mut self, view: ViewId, id: u64) -> impl Iterator<Item = &mut Compaction> {
+        let frozen = self.live.frozen.as_mut().map(|frozen| &mut frozen.manifest);
+        let manifests = frozen.into_iter().chain([&mut self.live.manifest]);
+        let trees = manifests.filter_map(move |manifest| manifest.trees.get_mut(&view));
+        trees.flat_map(|tree| &mut tree.compactions).filter(move |merge| merge.id() == id)
     }
 }

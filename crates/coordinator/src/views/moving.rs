@@ -52,6 +52,7 @@ impl Stream {
     /// The members have changed. These may have lost their requests and their memory.
     pub(crate) fn lose_workers(&mut self, is_gone: impl Fn(NodeId) -> bool) {
         self.hosts.choose_again();
+        self.queries.end_era();
         self.relay.lose_workers(&is_gone);
         self.slot_rounds().for_each(|round| round.give_up_of(&is_gone));
         // The hosts would wait in vain for the partial states that such a node has sent or received.

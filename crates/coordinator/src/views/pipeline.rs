@@ -63,7 +63,7 @@ impl Maintenance<'_> {
         self.live.next_fold.take_if(|next| {
             let views = next.fold.views.iter().zip(&next.fold.shuffle.shardings);
             (&next.after, next.shards) != (&manifest.cut, manifest.shards)
-                || next.fold.shuffle.hosts != *hosts
+                || !next.fold.is_local && next.fold.shuffle.hosts != *hosts
                 || !views.eq(manifest.trees.iter().map(|(view, tree)| (view, &tree.sharding)))
         });
     }
@@ -87,8 +87,10 @@ impl Maintenance<'_> {
             target.cut.over(),
             target.cut.edges().map(|(edge, end)| (edge, first_left(edge).unwrap_or(end))),
         );
+        let first =
+            self.stream.place_fold(self.facts, self.job, &batches, (bytes, self.fold_bytes()));
         let request = self.request_for_new(cut, batches);
-        let (fold, round) = self.first_phase(out, &request, bytes);
+        let (fold, round) = self.first_phase(out, &request, bytes, first);
         let shards = self.live.manifest.shards;
         self.live.next_fold =
             Some(Box::new(NextFold { after, target, shards, request, fold, round }));

@@ -1,5 +1,7 @@
 //! Writes the runs of views and their manifest to the log: now and then, with each checkpoint, and at
 //! the end of the stream.
+//!
+//! A save [freezes](Frozen) the manifest and flushes its runs, while folds add newer ones.
 
 use std::time::Duration;
 
@@ -8,10 +10,10 @@ use cortado_protocol::JobId;
 use cortado_protocol::stream::Floors;
 use cortado_protocol::view::FOREVER_MS;
 use cortado_stream::{Attachment, OutputBatch};
-use cortado_views::{Compaction, Manifest, Run};
+use cortado_views::Compaction;
 
 use super::Maintenance;
-use crate::state::views::{Live, Saving, ViewStep};
+use crate::state::views::{Frozen, Live, ViewStep};
 use crate::stream::Stream;
 
 /// Most time for which a change is in no manifest.
@@ -35,71 +37,70 @@ impl Maintenance<'_> {
         self.note_unsaved(UNSAVED_FOLDS * self.facts.config.memory.view_fold());
     }
 
-    /// Whether folds have to wait for a flush and a manifest. Large runs are flushed before that.
-    pub(super) fn pauses_to_save(&mut self) -> bool {
-        let (bytes, budget) = (self.live.manifest.resident_bytes(), &self.facts.config.memory);
-        let is_flushing = || self.live.manifest.merges().any(|(_, merge)| is_flush(merge));
-        self.live.saving = match self.live.saving {
-            _ if !self.is_save_due() => Saving::Idle,
-            Saving::Idle if !self.is_hurried() && bytes > budget.view_step() as u64 => {
-                self.insist_on_save();
-                self.plan_flush();
-                Saving::Ahead
-            }
-            Saving::Ahead
-                if !self.is_hurried() && bytes < 2 * budget.view_runs() && is_flushing() =>
-            {
-                Saving::Ahead
-            }
-            _ => Saving::Paused,
+    /// Takes a save as far as it can go. Returns whether it begins a step, to write the manifest.
+    pub(super) fn save(&mut self) -> bool {
+        self.follow_flushes();
+        if self.live.frozen.is_none() && self.is_save_due() {
+            self.plan_flush();
+            self.live.manifest.mark();
+            let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
+            let (outputs, checkpoint_ms) = (state.counted_outputs(), state.checkpoint_ballot());
+            self.live.frozen = Some(Box::new(Frozen { manifest, outputs, checkpoint_ms }));
+            self.live.unsaved = None;
+        }
+        let flushed =
+            self.live.frozen.as_deref().filter(|frozen| frozen.manifest.resident_bytes() == 0);
+        let Some(Frozen { manifest, outputs, checkpoint_ms }) = flushed else { return false };
+        let mut batch = OutputBatch::new(manifest.cut.clone(), self.stream.state.until_ms());
+        batch.outputs.clone_from(outputs);
+        batch.attachment =
+            Some(Attachment::Manifest { checkpoint_ms: *checkpoint_ms, manifest: manifest.pack() });
+        self.live.step = Some(ViewStep::Save);
+        self.stream.write_batch(self.facts, self.job, batch);
+        true
+    }
+
+    /// Lets the frozen manifest use its flushed runs. The save begins again if a flush is given up, or a checkpoint has come.
+    fn follow_flushes(&mut self) {
+        let Live { frozen: Some(frozen), manifest, .. } = &mut *self.live else { return };
+        if !frozen.manifest.follow_flushes(manifest)
+            || frozen.checkpoint_ms != self.stream.state.checkpoint_ballot()
+        {
+            self.live.frozen = None;
+            self.insist_on_save();
+        }
+    }
+
+    fn is_save_due(&self) -> bool {
+        let budget = &self.facts.config.memory;
+        let is_much = |(bytes, since)| {
+            bytes >= UNSAVED_FOLDS * budget.view_fold() || self.facts.now >= since + SAVE_EVERY
         };
-        self.live.saving == Saving::Paused
+        self.live.unsaved.is_some_and(is_much)
+            || self.live.manifest.resident_bytes()
+                > if self.live.is_moving { 0 } else { budget.view_runs() }
+    }
+
+    /// Whether all other work waits for the runs in memory: they fill it, or a move, a checkpoint or the end needs them in
+    /// the log.
+    pub(super) fn waits_for_flush(&self) -> bool {
+        let manifest = &self.live.manifest;
+        let is_awaited = self.live.is_moving
+            || self.is_hurried() && manifest.has_folded(&self.stream.state.cut());
+        manifest.resident_bytes()
+            > if is_awaited { 0 } else { 2 * self.facts.config.memory.view_runs() }
+    }
+
+    /// Goes on with the flushes of all runs in memory. Returns whether it begins a step.
+    pub(super) fn flush(&mut self, out: &mut Outbox) -> bool {
+        self.plan_flush();
+        self.merge(out, &Compaction::is_flush)
     }
 
     /// States and digests have a merge each.
     fn plan_flush(&mut self) {
         (0..2).for_each(|_| self.plan_merges(true));
     }
-
-    fn is_save_due(&self) -> bool {
-        let (manifest, budget) = (&self.live.manifest, &self.facts.config.memory);
-        let is_much = |(bytes, since)| {
-            bytes >= UNSAVED_FOLDS * budget.view_fold() || self.facts.now >= since + SAVE_EVERY
-        };
-        let is_awaited = self.live.is_moving
-            || self.is_hurried() && manifest.has_folded(&self.stream.state.cut());
-        self.live.unsaved.is_some_and(is_much)
-            || manifest.resident_bytes() > if is_awaited { 0 } else { budget.view_runs() }
-    }
-
-    /// Takes the next step towards a manifest in the log. Nothing is folded meanwhile.
-    pub(super) fn save(&mut self, out: &mut Outbox) -> bool {
-        if !self.is_hurried() {
-            self.insist_on_save();
-        }
-        if self.live.manifest.resident_bytes() > 0 {
-            self.plan_flush();
-            return self.merge(out, &is_flush);
-        }
-        let (state, manifest) = (&self.stream.state, self.live.manifest.clone());
-        let mut batch = OutputBatch::new(manifest.cut.clone(), state.until_ms());
-        batch.outputs = state.counted_outputs();
-        batch.attachment = Some(attach(self.live, manifest, state.checkpoint_ballot()));
-        self.stream.write_batch(self.facts, self.job, batch);
-        true
-    }
-}
-
-fn is_flush(merge: &Compaction) -> bool {
-    merge.is_logged && merge.inputs.iter().any(Run::is_resident)
-}
-
-/// The attachment with a manifest, which replaces the present one once it is durable.
-fn attach(live: &mut Live, mut manifest: Manifest, checkpoint_ms: Option<i64>) -> Attachment {
-    manifest.mark();
-    let attachment = Attachment::Manifest { checkpoint_ms, manifest: manifest.pack() };
-    live.step = Some(ViewStep::Save(Box::new(manifest)));
-    attachment
 }
 
 impl Stream {
@@ -144,7 +145,11 @@ impl Stream {
             }
             manifest.checkpoint(checkpoint.cut.clone());
             live.edge = Some(self.edge);
-            batch.attachment = Some(attach(live, manifest, Some(checkpoint.before_ms)));
+            manifest.mark();
+            let checkpoint_ms = Some(checkpoint.before_ms);
+            batch.attachment =
+                Some(Attachment::Manifest { checkpoint_ms, manifest: manifest.pack() });
+            live.step = Some(ViewStep::Checkpoint(Box::new(manifest)));
         }
     }
 

@@ -1,4 +1,7 @@
 //! The [phases](Phase) of one fold. Partial states go from the slots to the hosts, and the coordinator gets only their descriptions.
+//!
+//! In a [local](crate::local) fold, the coordinator gets all partial states and makes the segments. It sends these to the
+//! hosts, and does not wait for them.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +15,7 @@ use cortado_stream::OutputBatch;
 use cortado_views::{DISPLACED, FoldRequest, KeysByView, Scope, Shuffle, join_keys};
 
 use super::Maintenance;
-use crate::slot_round::SlotRound;
+use crate::slot_round::{First, SlotRound};
 use crate::state::views::{Fold, ViewStep, ViewsError};
 use crate::stream::{Folded, Phase, Step};
 
@@ -23,13 +26,19 @@ impl Maintenance<'_> {
         out: &mut Outbox,
         request: &FoldRequest,
         bytes: u64,
+        first: First,
     ) -> (Box<Fold>, SlotRound) {
         let manifest = &self.live.manifest;
         let shardings = request.views.iter().map(|view| manifest.trees[view].sharding).collect();
-        let shuffle = Shuffle { fold: out.fresh_id(), hosts: self.live.hosts.clone(), shardings };
+        let is_local = first == First::ThisNode && manifest.shards > 0;
+        let all_here =
+            || SlotSet::ALL.iter().map(|shard| (shard, self.facts.config.node)).collect();
+        let hosts = if is_local { all_here() } else { self.live.hosts.clone() };
+        let shuffle = Shuffle { fold: out.fresh_id(), hosts, shardings };
         let to = (manifest.shards > 0).then(|| Destination::Hosts(shuffle.clone()));
         let round =
-            SlotRound::views(self.stream.occupied(self.facts, self.job, request), request, to);
+            SlotRound::views(self.stream.occupied(self.facts, self.job, request), request, to)
+                .beginning_with(first);
         let FoldRequest { cut, batches, scope, views, .. } = request;
         let fold = Fold {
             cut: cut.clone(),
@@ -37,8 +46,8 @@ impl Maintenance<'_> {
             bytes,
             refolded: (!matches!(scope, Scope::New { .. })).then(|| batches.clone()),
             has_mixed_keys: request.has_mixed_keys(),
+            is_local,
             shuffle,
-            names: views.iter().map(|_| out.fresh_id()).collect(),
             ..Fold::default()
         };
         (Box::new(fold), round)
@@ -60,6 +69,8 @@ impl Maintenance<'_> {
         let next = match phase {
             Phase::States => {
                 fold.stamp = self.live.manifest.next_stamp();
+                // Hosts rely on names that grow, and merges may have begun beside the first phase.
+                fold.names = fold.views.iter().map(|_| out.fresh_id()).collect();
                 self.take_reports(out, &mut fold, answers)?;
                 self.find_keys(&fold).or_else(|| self.make_segments(&fold))
             }
@@ -118,7 +129,8 @@ impl Maintenance<'_> {
         let (cut, scope) = (fold.cut.clone(), Scope::Displaced(places));
         let mut request = self.stream.fold_request(self.log, cut, batches, &BTreeSet::new(), scope);
         request.views.clone_from(&fold.views);
-        Some((Phase::Keys, SlotRound::views(slots, &request, None)))
+        let first = if fold.is_local { First::ThisNode } else { First::Worker };
+        Some((Phase::Keys, SlotRound::views(slots, &request, None).beginning_with(first)))
     }
 
     /// Asks the hosts that have got partial states, if any have.
@@ -126,9 +138,12 @@ impl Maintenance<'_> {
         let shards =
             fold.reports.iter().fold(SlotSet::EMPTY, |all, (_, report)| all.or(report.shards));
         fold.names.iter().for_each(|name| self.note_name(shards, *name));
+        if fold.is_local {
+            self.stream.hosts.note(self.facts.config.node, fold.shuffle.fold);
+        }
         let views = fold.views.iter().zip(&fold.shuffle.shardings).zip(&fold.names);
         let views = Vec::from_iter(views.map(|((view, sharding), name)| (*view, *sharding, *name)));
-        let round = self.at_hosts(shards, |share| {
+        let round = self.at(&fold.shuffle.hosts, shards, |share| {
             let senders =
                 fold.reports.iter().filter(|(_, report)| !report.shards.and(share).is_empty());
             let slots = senders.map(|(slot, _)| *slot).collect();
@@ -137,6 +152,7 @@ impl Maintenance<'_> {
                 slots,
                 stamp: fold.stamp,
                 views: views.clone(),
+                hosts: fold.is_local.then(|| self.live.hosts.clone()),
             }
         });
         (!shards.is_empty()).then_some((Phase::Segments, round))

@@ -8,17 +8,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cortado_protocol::NodeId;
 use cortado_protocol::client::{
     ANSWER_TIMEOUT, ClientError, ClientRequest, ClientResponse, ErrorKind,
 };
+use cortado_protocol::outbox::OutboxRequest;
 use cortado_protocol::peer::PeerMessage;
+use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::view::ViewRequest;
+use cortado_protocol::{JobId, NodeId};
 
 use crate::cluster::placement::names_of;
 use crate::facts::Facts;
 use crate::jobs::purpose::Asked;
 use crate::maps::SmallMap;
 use crate::outbox::Outbox;
+use crate::streams::holdings;
 
 mod page;
 
@@ -73,6 +77,20 @@ struct Listing {
 pub(crate) struct Forwarding {
     questions: BTreeMap<u64, Question>,
     listings: SmallMap<u64, Listing>,
+    /// For each stream, the coordinator that takes this node's answers to its read barrier ahead, and its era.
+    eras: SmallMap<JobId, (NodeId, u64)>,
+}
+
+/// The stream at whose read barrier a request waits, if any.
+const fn barrier_of(request: &ClientRequest) -> Option<JobId> {
+    match request {
+        ClientRequest::Stream(
+            job,
+            StreamRequest::View(ViewRequest::Snapshot { .. } | ViewRequest::SnapshotForKeys { .. })
+            | StreamRequest::Outbox(OutboxRequest::Find { .. }),
+        ) => Some(*job),
+        _ => None,
+    }
 }
 
 fn wanted_wait(request: &ClientRequest) -> Duration {
@@ -131,7 +149,20 @@ impl Forwarding {
         };
         question.target = Some(target);
         question.ask_at = facts.now + ANSWER_WITHIN + wanted_wait(&request);
-        out.send(target, PeerMessage::Ask { id, caller, request: Box::new(request) });
+        let ahead = barrier_of(&request).and_then(|job| {
+            let (_, era) = self.eras.get(&job).filter(|(coordinator, _)| *coordinator == target)?;
+            Some(holdings::say_ahead(facts, out, target, job, *era))
+        });
+        let ask = PeerMessage::Ask { id, caller, request: Box::new(request) };
+        out.send_with(target, ask, ahead.unwrap_or_default());
+    }
+
+    /// A coordinator says whether it takes answers ahead.
+    pub(crate) fn note_era(&mut self, from: NodeId, job: JobId, era: Option<u64>) {
+        match era {
+            Some(era) => self.eras.insert(job, (from, era)),
+            None => self.eras.remove(&job),
+        };
     }
 
     fn settle(&mut self, out: &mut Outbox, id: u64, response: ClientResponse, tail: Bytes) {
@@ -197,6 +228,7 @@ impl Forwarding {
 
     pub(crate) fn tick(&mut self, facts: &Facts, out: &mut Outbox) {
         let now = facts.now;
+        self.eras.retain(|job, _| facts.is_running_stream(*job));
         let ids: Vec<_> = self.questions.keys().copied().collect();
         for id in ids {
             let Some(question) = self.questions.get_mut(&id) else { continue };
@@ -260,7 +292,6 @@ fn gap(facts: &Facts, answered: &BTreeSet<NodeId>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cortado_protocol::JobId;
     use cortado_protocol::rights::{Caller, Role};
 
     use super::*;

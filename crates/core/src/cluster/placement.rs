@@ -178,6 +178,12 @@ impl Placement {
         self.owners(slot).cycle().skip(first.into()).take(self.each)
     }
 
+    /// Whether a node owns all slots, as each does in a small cluster.
+    #[must_use]
+    pub fn is_whole_at(&self, node: NodeId) -> bool {
+        self.slots_of(node).contains_all(SlotSet::first(self.slots))
+    }
+
     pub(crate) fn slots_of(&self, node: NodeId) -> SlotSet {
         let found = self.by_owner.binary_search_by_key(&node, |(owner, _)| *owner);
         found.map_or(SlotSet::EMPTY, |at| self.by_owner[at].1)

@@ -103,6 +103,8 @@ pub enum Event<'e> {
     // Questions to all members.
     /// A member says which batches it holds.
     Held { from: NodeId, job: JobId, round: u64, held: Held, mark: Option<HandoffMark> },
+    /// The entry node of the request that follows says so unasked, under an era of this coordinator.
+    HeldAhead { origin: Origin, job: JobId, era: u64, held: Held },
     /// A member says which contents it has.
     Compared { from: NodeId, job: JobId, round: u64, holdings: Vec<Holding> },
     /// A member has promised to take no new batch of a publisher, and says which ones it has.
@@ -187,6 +189,8 @@ pub enum Answer {
     Now(Box<ClientResponse>, Bytes),
     /// A task will answer.
     Later,
+    /// It waits for steps of the stream, which may be possible now.
+    AfterSteps,
     /// The request is handled again when a task has planned its text.
     Planning,
     /// The job's status, once this entry of the job log is durable.

@@ -41,6 +41,7 @@ use crate::jobs::slow::ASK_AGAIN_AFTER;
 use crate::jobs::sources::{Lack, of_log, outrun, shards_moved, whole_log};
 use crate::jobs::task::{Task, TaskOutput};
 use crate::maps::SmallMap;
+use crate::memory;
 use crate::outbox::Outbox;
 use crate::storage::ledger::index::numbers;
 use crate::streams::shard_work::ShardRequest;
@@ -49,7 +50,7 @@ use crate::streams::shipping::send_outputs;
 /// Time that a source has to answer before the next one is asked.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Time for which a host waits for partial states that their workers have reported as sent.
+/// Time for which a host waits for partial states or segments that were sent to it.
 const PARCEL_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A coordinator's request for a task of a stage.
@@ -245,7 +246,6 @@ struct Sent {
 }
 
 /// Work this node does for coordinators, its own included.
-#[derive(Default)]
 pub(crate) struct SlotTasks {
     all: BTreeMap<WorkKey, SlotWork>,
     /// Work that is done. A coordinator that waits for the outputs asks again; while they are on their way,
@@ -259,6 +259,11 @@ pub(crate) struct SlotTasks {
 }
 
 impl SlotTasks {
+    pub(crate) fn new(memory: &memory::Budget) -> Self {
+        let (all, sent, exchange, lent, ids) = Default::default();
+        Self { all, sent, exchange, lent, ids, hosting: Hosting::new(memory.view_cache()) }
+    }
+
     pub(crate) fn is_busy(&self) -> bool {
         !self.all.is_empty() || self.exchange.is_busy()
     }
@@ -351,7 +356,7 @@ impl SlotTasks {
             return;
         };
         if let Kind::Fold(fold) = &work.kind {
-            if self.ids.is_in_use(work.job) {
+            if self.ids.is_in_use(work.job, work.slots, fold) {
                 return;
             }
             work.needs = self.ids.needs(work.job, work.slots, fold, !work.is_retry);
@@ -364,15 +369,17 @@ impl SlotTasks {
         if let Kind::Shards(request) = &work.kind {
             let (job, lease) =
                 (work.job, self.hosting.lease(facts.now, work.job, request.coordinator));
-            let (lost, awaits) = (lease.lost(request.work.runs()), lease.awaits(&request.work));
-            if let Some(name) = lost {
+            let (lacked, awaits) = (lease.lacked(request.work.runs()), lease.awaits(&request.work));
+            if lacked.map_or(awaits, |name| lease.may_come(name))
+                && facts.now < work.since + PARCEL_PATIENCE
+            {
+                return;
+            }
+            if let Some(name) = lacked {
                 out.send(request.coordinator, PeerMessage::Shards(job, ShardMessage::Lost(name)));
             }
-            if lost.is_some() || awaits && facts.now >= work.since + PARCEL_PATIENCE {
+            if lacked.is_some() || awaits {
                 return self.give_back(facts, out, key, job, Vec::new());
-            }
-            if awaits {
-                return;
             }
         }
         work.ask_for_views(facts, out);

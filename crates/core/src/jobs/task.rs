@@ -29,7 +29,7 @@ use self::finish::summarise;
 pub(crate) use self::planning::{PlanKey, Text};
 pub use self::planning::{Planned, Planning};
 use crate::jobs::log::BoundPlan;
-use crate::memory::LARGE_BATCH;
+use crate::memory::{LARGE_BATCH, TINY_BYTES};
 use crate::storage::excerpt;
 pub use crate::storage::excerpt::Excerpt;
 pub use crate::storage::reading::Records;
@@ -39,6 +39,7 @@ use crate::streams::shard_work::{Products, ShardWork};
 use crate::streams::task::shard_reader::ViewScan;
 use crate::streams::task::shards::ShardTask;
 use crate::streams::task::slots::{self, FoldTask};
+use crate::streams::task::views::ViewTask;
 use crate::streams::task::{self, StreamOutput, StreamTask};
 
 /// Memory for a batch that is mapped beside others. One that needs more is mapped alone.
@@ -232,6 +233,23 @@ impl Task {
             }
             Self::Shards(task) => {
                 matches!(task.request.work, ShardWork::Merge(..) | ShardWork::Sweep(..))
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether it reads no disk, and takes time in proportion to a tiny input. So it needs no worker.
+    #[must_use]
+    pub fn is_tiny(&self) -> bool {
+        match self {
+            Self::MapEvents { payload, schemas, .. } => {
+                payload.len() <= TINY_BYTES && !schemas.has_schemas()
+            }
+            Self::Shards(task) => task.is_tiny(),
+            Self::Stream(_, StreamTask::Views(task))
+                if let ViewTask::Absorb(absorbing) = &**task =>
+            {
+                absorbing.reports.iter().map(Bytes::len).sum::<usize>() <= TINY_BYTES
             }
             _ => false,
         }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cortado_protocol::NodeId;
-use cortado_protocol::peer::{PeerMessage, ShardMessage};
+use cortado_protocol::peer::{Cargo, PeerMessage, ShardMessage};
 use cortado_protocol::stage::StageMessage;
 
 use super::Core;
@@ -88,7 +88,11 @@ impl Core {
             PeerMessage::Output { job, .. } if self.facts.is_running_stream(*job) => {
                 Overflow::WaitAlways
             }
-            PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Partials { .. }) => {
+            // Requests for their rows follow at once.
+            PeerMessage::Shards(_, ShardMessage::Parcel { cargo: Cargo::Segments, .. }) => {
+                Overflow::Queue
+            }
+            PeerMessage::Outputs { .. } | PeerMessage::Shards(_, ShardMessage::Parcel { .. }) => {
                 Overflow::WaitAlways
             }
             PeerMessage::Output { .. } | PeerMessage::Stage(_, StageMessage::Part { .. }) => {

@@ -46,6 +46,7 @@ impl Core {
 
             // Clients, and the queue of jobs.
             PeerMessage::Ask { id, caller, request } => {
+                self.on_held_ahead((from, id), request.job(), &tail);
                 self.on_ask((from, id), Asked { caller, request: *request });
             }
             PeerMessage::Answer { id, response } => {
@@ -99,7 +100,8 @@ impl Core {
                 self.tell_streams(Event::Committed { job, batches })
             }
             PeerMessage::Pace { job, limits } => self.on_pace(job, limits),
-            PeerMessage::AskHeld { job, round } => {
+            PeerMessage::AskHeld { job, round, era } => {
+                self.forwarding.note_era(from, job, era);
                 holdings::say_held(&self.facts, &mut self.out, from, job, round);
             }
             PeerMessage::Held { job, round, ends, retired_ms } => {

@@ -10,6 +10,7 @@ use crate::clients::answers;
 use crate::coordinator::{Answer, Event, Next};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::storage::replicate::Asker;
+use crate::streams::holdings::Held;
 
 impl Core {
     /// Passes an event to the coordinator of streams, and carries out what it returns.
@@ -18,6 +19,13 @@ impl Core {
             Next::Nothing => {}
             Next::Replicate(entry) => self.replicate(*entry, Asker::Coordinator),
             Next::Gather { job, attempt, needs } => self.gather(job, attempt, needs),
+        }
+    }
+
+    /// The tail of a request may say what its entry node holds of the stream.
+    pub(super) fn on_held_ahead(&mut self, origin: Origin, job: Option<JobId>, tail: &[u8]) {
+        if let Some((job, (era, held))) = job.zip(Held::said_ahead(tail)) {
+            self.tell_streams(Event::HeldAhead { origin, job, era, held });
         }
     }
 
@@ -34,6 +42,7 @@ impl Core {
         match answer {
             Answer::Now(response, tail) => self.out.answer(origin, *response, tail),
             Answer::Later => {}
+            Answer::AfterSteps => self.drive_stream(job),
             Answer::Planning => self.answers.unplanned.park(self.facts.now, job, origin, asked),
             Answer::Catalog(change) => {
                 self.lead_answers(answers::Next::Catalog(*change, origin, asked.into()))

@@ -65,9 +65,9 @@ impl Core {
     ) {
         let (facts, out, tasks) = (&self.facts, &mut self.out, &mut self.slot_tasks);
         let event = match message {
-            ShardMessage::Partials { coordinator, fold, slots, offset, len } => {
+            ShardMessage::Parcel { coordinator, fold, cargo, offset, len } => {
                 let lease = tasks.hosting.lease(facts.now, job, coordinator);
-                lease.receive(from, (fold, slots), offset, len, tail);
+                lease.receive(from, (fold, cargo), offset, len, tail);
                 return tasks.after_append(facts, out, job);
             }
             ShardMessage::Retain { names, below } => {

@@ -7,6 +7,8 @@
 //! Invariants: each outstanding entry is kept under its own name, and has an asker. At most one of these is a
 //! coordinator.
 
+mod spare_copies;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -21,6 +23,7 @@ use cortado_protocol::limits::ENTRY_BYTES;
 use cortado_protocol::peer::{NotStored, PeerMessage};
 use cortado_protocol::{Edge, EntryKey, JobId, NodeId, SlotSet};
 
+use self::spare_copies::{LATE_AFTER, SpareCopies};
 use crate::config::PlantedBug;
 use crate::facts::Facts;
 use crate::jobs::log::{DONE, SEALED, dropped};
@@ -58,6 +61,8 @@ struct Outstanding {
     entry: Entry,
     copies: SmallMap<NodeId, SlotSet>,
     sent: SmallMap<NodeId, SlotSet>,
+    /// The owners that get it only once it is durable, or late.
+    spare: Vec<NodeId>,
     /// A restore may send an entry that the coordinator writes again meanwhile.
     askers: Vec<Asker>,
     since: Duration,
@@ -85,6 +90,7 @@ fn content_of(head: &EntryHead) -> EntryHead {
 #[derive(Default)]
 pub(crate) struct Replicator {
     outstanding: BTreeMap<Name, Outstanding>,
+    spare: SpareCopies,
 }
 
 impl Outstanding {
@@ -175,7 +181,7 @@ impl Replicator {
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        !self.outstanding.is_empty()
+        !self.outstanding.is_empty() || !self.spare.is_empty()
     }
 
     /// Entries that are not on enough disks yet.
@@ -233,6 +239,7 @@ impl Replicator {
             return None;
         }
         let outstanding = Outstanding {
+            spare: self.spare.owners_of(facts, &entry.head),
             entry,
             copies: SmallMap::default(),
             sent: SmallMap::default(),
@@ -255,6 +262,9 @@ impl Replicator {
         // With no more nodes than replicas, all owners get the same bytes.
         let mut encoded = (SlotSet::EMPTY, Bytes::new());
         for (owner, slots) in &placement.by_owner {
+            if outstanding.spare.contains(owner) {
+                continue;
+            }
             let sent = outstanding.sent.get_or_default(*owner);
             let wanted = slots.and(outstanding.entry.head.slots).minus(*sent);
             if !wanted.is_empty() {
@@ -287,6 +297,12 @@ impl Replicator {
             return None;
         }
         let done = self.outstanding.remove(&name).expect("looked up just now");
+        for owner in &done.spare {
+            let slots = facts.placement(key.job).slots_of(*owner).and(done.entry.head.slots);
+            if !slots.is_empty() {
+                self.spare.add(out, *owner, done.entry.encode_slots(slots));
+            }
+        }
         let (copies, replicas, mut is_of_coordinator) =
             (done.fewest_copies(), facts.written_copies().replicas, false);
         for asker in done.askers {
@@ -369,9 +385,14 @@ impl Replicator {
         let now = facts.now;
         let mut late = Vec::new();
         let mut over = Vec::new();
+        self.spare.send(out);
         for (key, outstanding) in &mut self.outstanding {
             if now >= outstanding.since + GIVE_UP_AFTER {
                 over.push(key.0);
+            } else if !outstanding.spare.is_empty() && now >= outstanding.since + LATE_AFTER {
+                outstanding.spare.clear();
+                self.spare.note_late(now);
+                late.push(*key);
             } else if now >= outstanding.sent_at + RESEND_AFTER {
                 let copies = &outstanding.copies;
                 outstanding.sent.retain(|node, _| copies.contains_key(node));
@@ -397,6 +418,7 @@ impl Replicator {
 
     /// The members changed, so entries may have other owners.
     pub(crate) fn after_change(&mut self, facts: &Facts, out: &mut Outbox) {
+        self.outstanding.values_mut().for_each(|outstanding| outstanding.spare.clear());
         let keys: Vec<_> = self.outstanding.keys().copied().collect();
         for key in keys {
             self.send_to_owners(facts, out, key);
@@ -480,9 +502,13 @@ mod tests {
 
     impl Bench {
         fn new() -> Self {
+            Self::on(Edge::table(0))
+        }
+
+        fn on(edge: Edge) -> Self {
             let (facts, mut out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
             let mut replicator = Replicator::default();
-            let key = EntryKey { job: JobId(1), edge: Edge::table(0), number: 0 };
+            let key = EntryKey { job: JobId(1), edge, number: 0 };
             let delta = (Slot(0), Bytes::from_static(b"delta"));
             let entry = Entry::new(key, Source::default(), SlotSet::first(1), &[delta]);
             let asker = Asker::Batch { ticket: 7, rejected: 0 };
@@ -519,6 +545,31 @@ mod tests {
         let durable = BatchOutcome::Durable { copies: 2, replicas: 3, rejected: 0 };
         assert_eq!(bench.said(), (vec![], vec![durable]));
         assert!(!bench.replicator.is_busy());
+    }
+
+    #[test]
+    fn a_post_goes_to_its_third_owner_after_its_answer_or_once_that_is_late() {
+        for is_late in [false, true] {
+            let mut bench = Bench::on(Edge::publisher("p", 0));
+            let (first, _) = bench.said();
+            assert_eq!(first.len(), 2);
+            assert!(
+                first.contains(&node("a")) && first.contains(&bench.facts.coordinator(JobId(1)))
+            );
+            bench.replicator.tick(&bench.facts, &mut bench.out);
+            assert!(!bench.stored("a") && bench.said().0.is_empty());
+            if is_late {
+                bench.facts.now += LATE_AFTER;
+            } else {
+                assert!(bench.stored(&first[1].to_string()) && bench.said().0.is_empty());
+            }
+            assert!(bench.replicator.is_busy());
+            bench.replicator.tick(&bench.facts, &mut bench.out);
+            let (later, _) = bench.said();
+            assert!(later.len() == 1 && !first.contains(&later[0]), "{later:?}");
+            let head = Entry::meta(bench.key, Bytes::new()).head;
+            assert_eq!(bench.replicator.spare.owners_of(&bench.facts, &head).is_empty(), is_late);
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! What a member tells a stream's coordinator about the batches that it holds.
 
+use bytes::Bytes;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
 use cortado_stream::Cut;
@@ -17,6 +18,26 @@ pub struct Held {
     pub retired_ms: Option<i64>,
 }
 
+impl Held {
+    /// What this node holds.
+    #[must_use]
+    pub fn here(facts: &Facts, job: JobId) -> Self {
+        let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
+            // The coordinator knows where a statement ends, once its first batch has committed it.
+            let meta = held.meta();
+            (edge, if edge.is_old_statement() { meta.contains(0).into() } else { meta.end() })
+        });
+        let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
+        Self { ends: ends.collect(), retired_ms }
+    }
+
+    /// Reads what a member has said ahead, with the era that it names.
+    pub(crate) fn said_ahead(tail: &[u8]) -> Option<(u64, Self)> {
+        let (era, ends, retired_ms): (_, Vec<_>, _) = frame::from_postcard(tail).ok()?;
+        Some((era, Self { ends: Cut::from_iter(ends), retired_ms }))
+    }
+}
+
 /// The tail of [`PeerMessage::Held`]. Between two answers with the same mark, a member has handed no summary off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandoffMark {
@@ -26,20 +47,45 @@ pub struct HandoffMark {
     pub handoffs: u64,
 }
 
-/// Answers [`PeerMessage::AskHeld`]. It first passes on a promise that it has made to another coordinator.
+impl HandoffMark {
+    /// That of this node.
+    #[must_use]
+    pub const fn here(facts: &Facts) -> Self {
+        Self { boot: facts.config.boot, handoffs: facts.ledger.handoffs }
+    }
+}
+
+/// Answers [`PeerMessage::AskHeld`].
 pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, round: u64) {
+    let (ends, retired_ms) = prepare_answer(facts, out, to, job);
+    let held = PeerMessage::Held { job, round, ends, retired_ms };
+    out.send_with(to, held, frame::to_postcard(&HandoffMark::here(facts)));
+}
+
+/// The tail of a [`PeerMessage::Ask`] that answers the question which would follow it.
+pub(crate) fn say_ahead(
+    facts: &Facts,
+    out: &mut Outbox,
+    to: NodeId,
+    job: JobId,
+    era: u64,
+) -> Bytes {
+    let (ends, retired_ms) = prepare_answer(facts, out, to, job);
+    frame::to_postcard(&(era, ends, retired_ms))
+}
+
+/// The fields of an answer. A promise that this node has made to another coordinator goes before them.
+fn prepare_answer(
+    facts: &Facts,
+    out: &mut Outbox,
+    to: NodeId,
+    job: JobId,
+) -> (Vec<(Edge, u64)>, Option<i64>) {
     if let Some(promise) = facts.retention.unfinished(job, to).filter(|_| to != facts.config.node) {
         out.send(to, promise);
     }
-    let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
-        // The coordinator knows where a statement ends, once its first batch has committed it.
-        let meta = held.meta();
-        (edge, if edge.is_old_statement() { meta.contains(0).into() } else { meta.end() })
-    });
-    let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
-    let mark = HandoffMark { boot: facts.config.boot, handoffs: facts.ledger.handoffs };
-    let held = PeerMessage::Held { job, round, ends: ends.collect(), retired_ms };
-    out.send_with(to, held, frame::to_postcard(&mark));
+    let Held { ends, retired_ms } = Held::here(facts, job);
+    (ends.edges().collect(), retired_ms)
 }
 
 /// The answer to [`PeerMessage::Compare`].

@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cortado_protocol::entry::Entry;
+use cortado_protocol::peer::Cargo;
 use cortado_protocol::stream::Cursor;
-use cortado_protocol::view::{KeyRange, ViewId};
+use cortado_protocol::view::{KeyRange, LookUp, ViewId};
 use cortado_protocol::{Edge, NodeId, Slot, SlotSet, frame};
 use cortado_stream::PackedRows;
 use cortado_stream::compaction::PartNames;
 use cortado_views::{
-    Baseline, Bookmark, Compaction, Folded, Merged, Readable, Run, Sharding, Shuffle, Sweep, Swept,
-    TreeError,
+    Baseline, Bookmark, Compaction, Folded, Hosts, Merged, Readable, Run, Sharding, Shuffle, Sweep,
+    Swept, TreeError,
 };
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +49,8 @@ pub enum ShardWork {
         stamp: u64,
         /// The views of the fold, each with the name for its segments.
         views: Vec<(ViewId, Sharding, u64)>,
+        /// If the coordinator makes the segments of all shards: the hosts to which it sends them.
+        hosts: Option<Hosts>,
     },
     /// Take a step of a merge for a view. The answer is a [`MergeAnswer`].
     Merge(ViewId, Box<Compaction>, Storage),
@@ -55,6 +58,9 @@ pub enum ShardWork {
     Sweep(ViewId, Box<Sweep>, u64),
     /// Read a page. The answer is the response for the client, and its tail.
     Page(ViewId, Box<PageWanted>),
+    /// Read the first pages of some look-ups, each with its place in the client's request. The answer is
+    /// [`FoundPages`](cortado_protocol::view::FoundPages).
+    LookUps(ViewId, Readable, Vec<(usize, Bookmark, LookUp)>),
     /// Read the rows of a baseline in one shard, behind a cursor. The answer is like that for a page.
     Baseline(ViewId, Slot, Box<Baseline>, Cursor),
 }
@@ -114,7 +120,7 @@ pub struct Products {
     /// The output of each slot.
     pub outputs: Vec<(Slot, Bytes)>,
     /// Stripes for this node's memory, by name.
-    pub(crate) resident: Vec<(u64, Vec<(Slot, Bytes)>)>,
+    pub(crate) resident: Named,
     /// Entries for W disks.
     pub(crate) entries: Vec<Entry>,
     pub(crate) parcels: Vec<Shipment>,
@@ -126,11 +132,36 @@ impl From<Vec<(Slot, Bytes)>> for Products {
     }
 }
 
-/// An encoded [`Parcel`](cortado_views::Parcel) on its way.
+impl Products {
+    /// Turns the stripes for this node's memory into parcels for the hosts of their shards.
+    pub(crate) fn ship_segments(&mut self, fold: u64, hosts: &Hosts) {
+        let resident = std::mem::take(&mut self.resident);
+        for (host, own) in hosts.sharing(SlotSet::ALL) {
+            let shares = resident.iter().map(|(name, stripe)| {
+                (
+                    *name,
+                    Vec::from_iter(
+                        stripe.iter().filter(|(shard, _)| own.contains(*shard)).cloned(),
+                    ),
+                )
+            });
+            let named: Named = shares.filter(|(_, stripe)| !stripe.is_empty()).collect();
+            if !named.is_empty() {
+                let bytes = frame::to_postcard(&named);
+                self.parcels.push(Shipment { host, fold, cargo: Cargo::Segments, bytes });
+            }
+        }
+    }
+}
+
+/// The segments of some stripes, each under its name.
+pub(crate) type Named = Vec<(u64, Vec<(Slot, Bytes)>)>;
+
+/// An encoded [`Parcel`](cortado_views::Parcel), or [`Named`] segments, on their way.
 pub(crate) struct Shipment {
     pub(crate) host: NodeId,
     pub(crate) fold: u64,
-    pub(crate) slots: SlotSet,
+    pub(crate) cargo: Cargo,
     pub(crate) bytes: Bytes,
 }
 
@@ -161,7 +192,10 @@ impl ShardWork {
             Self::Merge(view, merge, _) => {
                 merge.heritage.iter().map(|heritage| heritage.old).chain([*view]).collect()
             }
-            Self::Sweep(view, ..) | Self::Page(view, _) | Self::Baseline(view, ..) => vec![*view],
+            Self::Sweep(view, ..)
+            | Self::Page(view, _)
+            | Self::LookUps(view, ..)
+            | Self::Baseline(view, ..) => vec![*view],
         }
     }
 
@@ -172,6 +206,7 @@ impl ShardWork {
             Self::Merge(_, merge, _) => &merge.inputs,
             Self::Sweep(_, sweep, _) => &sweep.runs,
             Self::Page(_, page) => &page.view.runs,
+            Self::LookUps(_, view, _) => &view.runs,
             Self::Baseline(_, _, baseline, _) => &baseline.view.runs,
         }
     }
@@ -189,8 +224,8 @@ pub(crate) fn split(
             .push((slot, frame::to_postcard(&shuffle.split(slot, folded, &mut parcels)?)));
     }
     products.parcels.extend(parcels.into_iter().map(|(host, parcel)| {
-        let slots = parcel.iter().map(|(slot, _)| *slot).collect();
-        Shipment { host, fold: shuffle.fold, slots, bytes: frame::to_postcard(&parcel) }
+        let cargo = Cargo::Partials(parcel.iter().map(|(slot, _)| *slot).collect());
+        Shipment { host, fold: shuffle.fold, cargo, bytes: frame::to_postcard(&parcel) }
     }));
     Ok(products)
 }

@@ -1,4 +1,4 @@
-//! Sends what a worker has made: partial states to the hosts of their shards, and outputs to the node that has asked.
+//! Sends what a worker has made: partial states and segments to the hosts of their shards, and outputs to the node that has asked.
 
 use bytes::Bytes;
 use cortado_protocol::limits::CHUNK_BYTES;
@@ -11,15 +11,10 @@ use crate::jobs::purpose::WorkKey;
 use crate::outbox::Outbox;
 
 pub(crate) fn send(out: &mut Outbox, job: JobId, coordinator: NodeId, parcels: Vec<Shipment>) {
-    for Shipment { host, fold, slots, bytes } in parcels {
+    for Shipment { host, fold, cargo, bytes } in parcels {
         for (offset, chunk) in (0..).step_by(CHUNK_BYTES).zip(bytes.chunks(CHUNK_BYTES)) {
-            let message = ShardMessage::Partials {
-                coordinator,
-                fold,
-                slots,
-                offset,
-                len: bytes.len() as u64,
-            };
+            let message =
+                ShardMessage::Parcel { coordinator, fold, cargo, offset, len: bytes.len() as u64 };
             out.send_with(host, PeerMessage::Shards(job, message), bytes.slice_ref(chunk));
         }
     }

@@ -17,6 +17,7 @@ use cortado_session::inside::{Inside, STATUS_WAIT};
 use cortado_session::{
     Allowance, FileCharge, Observer, Options, Port, Reply, Requests, Script, Session, lock,
 };
+use futures_util::future::BoxFuture;
 use tempfile::TempDir;
 
 use super::abandoned;
@@ -24,6 +25,7 @@ use super::failure::SqlProblem;
 use super::files::TemporaryFiles;
 use super::permits::RequestPermit;
 use super::request::{BRIEF_BYTES, SQL_BYTES};
+use super::threads;
 use crate::answer::Refused;
 use crate::body::BODY_BYTES;
 use crate::datasets::queried::{Hold, Queried};
@@ -189,8 +191,19 @@ impl Port for SessionPort {
         self.inside.can_resume()
     }
 
+    fn is_on_connection(&self) -> bool {
+        threads::is_on_connection()
+    }
+
+    fn leave_connection(&self) -> BoxFuture<'_, ()> {
+        Box::pin(threads::leave_connection())
+    }
+
     fn enter_slow_queue(&self) -> Reply<'_, ()> {
-        Box::pin(async { self.permit.enter_slow_queue().await.map_err(too_busy) })
+        Box::pin(async {
+            threads::leave_connection().await;
+            self.permit.enter_slow_queue().await.map_err(too_busy)
+        })
     }
 
     fn step_aside(&self) -> Reply<'_, ()> {

@@ -30,7 +30,8 @@ pub(crate) struct Choices {
     /// Most rows of a response in JSON. Its `row_count` is still that of the whole result.
     #[param(maximum = 65535)]
     pub(super) max_rows: Option<u16>,
-    /// With `false` the cluster keeps no result, and a query or a small insert gets no `job`. That is much faster.
+    /// Whether the cluster keeps the result of a query or a small insert under a `job`. By default it keeps all but those of
+    /// look-ups by key. `false` is much faster.
     pub(super) keep: Option<bool>,
     /// For CSV: puts an apostrophe before each text that a spreadsheet would run as a formula.
     pub(super) spreadsheet: Option<bool>,

@@ -1,4 +1,4 @@
-//! Runs the statements of a request and writes their response. It runs on the [threads](super::threads) of statements.
+//! Runs the statements of a request and writes their response. It begins on the [thread](super::threads) of its connection.
 
 use std::io::BufWriter;
 use std::sync::Arc;
@@ -23,6 +23,7 @@ use super::permits::RequestPermit;
 use super::pipe::{PIECE_BYTES, Pipe};
 use super::port::{Paths, session_of};
 use super::request::Choices;
+use super::threads::leave_connection;
 use crate::answer::Refused;
 use crate::request_id::Routine;
 use crate::site::Site;
@@ -44,7 +45,11 @@ pub(super) struct Running {
 impl Running {
     /// Ends when the response has begun, or when the caller is gone and its job is cancelled.
     pub(super) async fn answer(mut self, sql: &str, options: Options) {
-        let script = self.site.shared.script(sql);
+        let known = self.site.shared.known_script(sql);
+        if known.is_none() || self.choices.dataset.is_some() {
+            leave_connection().await;
+        }
+        let script = known.map_or_else(|| self.site.shared.script(sql), Ok);
         let is_change = script.iter().flat_map(Script::statements).any(Statement::is_change);
         let ran = match script {
             Ok(script) => self.run(&script, options).await,
@@ -62,6 +67,7 @@ impl Running {
             let written = outcome.write(self.format, most, &mut body).map_err(SqlProblem::from);
             return drop(self.respond.send(written.map(|()| (head, body)).into_response()));
         }
+        leave_connection().await;
         self.permit.end_upload();
         // If the slow queue is full, it stays in the fast one.
         let _ = self.permit.enter_slow_queue().await;
@@ -83,6 +89,7 @@ impl Running {
         let mut session =
             session_of(&self.site, &self.caller, Paths::Datasets(dataset), &self.permit, options)?
                 .keeping(self.choices.keep.unwrap_or(true))
+                .keeping_look_ups(self.choices.keep == Some(true))
                 .without_receipts()
                 .rejecting(self.max_rejects)
                 .idempotent(self.idempotency_key.clone());

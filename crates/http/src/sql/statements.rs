@@ -1,5 +1,6 @@
 //! `POST /api/v1/sql`.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -8,6 +9,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::BytesMut;
 use cortado_protocol::rights::Right;
+use futures_util::FutureExt;
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
@@ -88,7 +90,8 @@ pub(crate) async fn sql(
         respond,
     };
     let answering = async move { running.answer(&sql, options).await };
-    drop(threads::scheduler()?.spawn(answering.in_current_span()));
+    // It may go on after its response has begun.
+    let answering = threads::begin_here(answering.in_current_span()).then(|_| pending());
     let stops = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "the node stops");
     tokio::select! {
         biased;
@@ -96,6 +99,7 @@ pub(crate) async fn sql(
             true => Refused::new(StatusCode::UNAUTHORIZED, "the token was revoked, or has expired"),
             false => stops(),
         }),
+        never = answering => never,
         response = response => response.map_err(|_| stops()),
     }
 }

@@ -17,10 +17,18 @@ use crate::lock::lock;
 use crate::port::Port;
 use crate::results::temporary::Charge;
 
-/// A brief job is given up once it has made so many chunks and has taken so long. The time alone may be that of others.
-const BRIEF: (u32, Duration) = (64, Duration::from_millis(50));
-/// It is also given up before so many steps at once: a long value may take much memory, and many brief jobs run at a time.
-const BRIEF_STEPS: usize = 384 << 10;
+/// When a job that has to be brief is given up.
+struct Brevity {
+    /// Once it has made so many chunks and has taken so long. The time alone may be that of others.
+    chunks: u32,
+    time: Duration,
+    /// Before so many steps at once: a long value may take much memory, and many brief jobs run at a time.
+    steps: usize,
+}
+
+const BRIEF: Brevity = Brevity { chunks: 64, time: Duration::from_millis(50), steps: 384 << 10 };
+/// For a job that holds up connections.
+const TINY: Brevity = Brevity { chunks: 16, time: Duration::from_micros(500), steps: 16 << 10 };
 
 /// Makes scratch files until its job is given up. Then their writes fail, which ends the job.
 #[derive(Clone, Default)]
@@ -31,8 +39,8 @@ pub(crate) struct TemporaryFiles {
     is_given_up: Arc<AtomicBool>,
     /// Why the share has taken no more.
     refusal: Arc<Mutex<Option<Error>>>,
-    /// The start of a job that has to be brief, and the chunks that it has made.
-    brief: Option<Arc<(Instant, AtomicU32)>>,
+    /// The limits of a job that has to be brief, its start, and the chunks that it has made.
+    brief: Option<Arc<(Brevity, Instant, AtomicU32)>>,
 }
 
 /// Gives up a job when it is dropped.
@@ -51,7 +59,19 @@ impl TemporaryFiles {
 
     /// Gives the job up if it needs a file, or takes long.
     pub(crate) fn brief() -> Self {
-        Self { brief: Some(Arc::new((Instant::now(), AtomicU32::new(0)))), ..Self::default() }
+        Self::within(BRIEF)
+    }
+
+    /// The same, but much sooner.
+    pub(crate) fn tiny() -> Self {
+        Self::within(TINY)
+    }
+
+    fn within(limits: Brevity) -> Self {
+        Self {
+            brief: Some(Arc::new((limits, Instant::now(), AtomicU32::new(0)))),
+            ..Self::default()
+        }
     }
 
     /// Moves a block to the file of a spool.
@@ -66,7 +86,7 @@ impl TemporaryFiles {
     pub(crate) fn watched<T>(&self, work: impl FnOnce() -> T) -> Result<T, Error> {
         let files = self.clone();
         let goes_on = move |steps| {
-            if files.brief.is_some() && steps > BRIEF_STEPS {
+            if files.brief.as_deref().is_some_and(|(limits, ..)| steps > limits.steps) {
                 files.give_up();
             }
             files.between().is_ok()
@@ -120,9 +140,9 @@ fn no_folder(error: &io::Error) -> ScratchError {
 
 impl Scratch for TemporaryFiles {
     fn between(&self) -> Result<(), ScratchError> {
-        if let Some((began, chunks)) = self.brief.as_deref()
-            && chunks.fetch_add(1, Ordering::Relaxed) >= BRIEF.0
-            && began.elapsed() >= BRIEF.1
+        if let Some((limits, began, chunks)) = self.brief.as_deref()
+            && chunks.fetch_add(1, Ordering::Relaxed) >= limits.chunks
+            && began.elapsed() >= limits.time
         {
             self.give_up();
         }

@@ -9,7 +9,7 @@ use cortado_engine::sql::{Catalog, Hosted, StoredTable};
 use cortado_engine::view::{Having, Ranges};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
-use cortado_protocol::view::{KeyRange, PageRequest, Snapshot, ViewRequest, ViewResponse};
+use cortado_protocol::view::{KeyRange, LookUp, PageRequest, Snapshot, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use super::{copies, gaps};
@@ -146,10 +146,10 @@ impl Sources {
     }
 
     /// The only source, if that is a materialized view in which a plan looks keys up.
-    pub(crate) fn sole_view(&self, ranges: &Ranges) -> Option<&Arc<OpenView>> {
+    pub(crate) fn sole_view(&self, ranges: &Ranges) -> Option<(&String, &Arc<OpenView>)> {
         let (name, view) = self.views.first_key_value()?;
         (self.views.len() == 1 && self.catalog.stored.is_empty() && ranges.is_by_key(name))
-            .then_some(view)
+            .then_some((name, view))
     }
 
     /// Whether there are files or events.
@@ -318,16 +318,18 @@ impl Sources {
         let Some(snapshot) = snapshot else { return Ok(None) };
         let port = &Arc::clone(&txn.remote()?.port);
         for (name, view) in self.views_of(job) {
-            let Some(range) = ranges.keys(name).cloned() else {
+            let Some(wanted) = look_up_of(ranges, name, view) else {
                 pages.insert(name.clone(), Pages::default());
                 continue;
             };
+            let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
+            let early =
+                txn.early_page(&snapshot, &wanted).filter(|_| matches!(having, Having::Applies));
+            let LookUp { range, columns } = wanted;
             let first =
                 PageRequest { snapshot: snapshot.id, view: view.named.id, range, from: Vec::new() };
-            let having = if name.starts_with(KEYS_OF) { Having::Ignored } else { Having::Applies };
-            let read = (0..view.view.columns().len()).filter(|at| ranges.has_column(name, *at));
-            let read = Some(read.collect());
-            let Some(fetched) = Pages::fetch(port, job, having, read, first, cx.folder()).await?
+            let Some(fetched) =
+                Pages::fetch(port, job, having, Some(columns), (first, early), cx.folder()).await?
             else {
                 return Ok(None);
             };
@@ -413,6 +415,12 @@ impl Sources {
             replaced.into_iter().chain(of_views.flatten()).chain(of_events),
         );
     }
+}
+
+/// What a plan reads of the view with a name, if anything.
+pub(crate) fn look_up_of(ranges: &Ranges, name: &str, open: &OpenView) -> Option<LookUp> {
+    let columns = (0..open.view.columns().len()).filter(|at| ranges.has_column(name, *at));
+    Some(LookUp { range: ranges.keys(name)?.clone(), columns: columns.collect() })
 }
 
 /// Sentences about what some rows of a view lack.

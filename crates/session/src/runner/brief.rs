@@ -21,6 +21,7 @@ use crate::local::{BRIEF_MEMORY, failed};
 use crate::lock::lock;
 use crate::planner::sources::{Read, ViewRows};
 use crate::remote::blocks::read_all;
+use crate::shared::briefs::LastView;
 use crate::tables::Table;
 use crate::{Rows, Run, StatementContext};
 
@@ -34,7 +35,8 @@ impl Run<'_> {
             cx if cx.with.is_none() && !cx.env.omits_receipts => return Ok(None),
             cx if cx.needs_one_moment() => return self.brief_rows(work).await,
             // A kept result has a receipt, and that of a view is never kept.
-            _ if self.may_keep() => Scope::LookUpInView,
+            cx if self.may_keep() && cx.env.keeps_look_ups => Scope::LookUpInView,
+            _ if self.may_keep() => Scope::LookUpByKey,
             _ => Scope::LookUp,
         };
         self.txn.cluster().into_iter().for_each(|remote| remote.catalog.defer_lease());
@@ -89,13 +91,15 @@ impl Run<'_> {
     async fn run_brief(
         &mut self,
         work: &Work,
-        Brief { plan, parameters, sources, known }: &mut Brief,
+        Brief { plan, parameters, ranges, sources, known }: &mut Brief,
         searched: Option<(&str, &Table)>,
     ) -> Result<Option<Made>, Error> {
-        let Some(ranges) = plan.ranges(parameters) else { return Ok(None) };
         if let Some(known) = known {
-            let view = sources.sole_view(&ranges).filter(|_| self.txn.has_needed_rights());
-            *lock(&known.view) = view.map(Arc::downgrade).unwrap_or_default();
+            *lock(&known.last_view) = sources.sole_view(ranges).map(|(key, view)| LastView {
+                key: key.as_str().into(),
+                view: Arc::downgrade(view),
+                lists: self.txn.has_needed_rights(),
+            });
         }
         let mut views = Read::default();
         if !sources.views.is_empty() {
@@ -106,7 +110,7 @@ impl Run<'_> {
             if !sources.catalog.stored.is_empty() {
                 self.resume_lease();
             }
-            let read = Box::pin(sources.read(self.txn, self.cx, &ranges, ViewRows::Fetched));
+            let read = Box::pin(sources.read(self.txn, self.cx, ranges, ViewRows::Fetched));
             let Some(read) = read.await? else { return Ok(None) };
             views = read;
         }
@@ -119,12 +123,18 @@ impl Run<'_> {
             let block = |part, number| {
                 fetched.get(&(part, number)).cloned().or_else(|| self.txn.open_block(part, number))
             };
-            let scratch = TemporaryFiles::brief();
+            let is_tiny = port.is_on_connection();
+            let scratch = if is_tiny { TemporaryFiles::tiny() } else { TemporaryFiles::brief() };
             let made = scratch.watched(|| {
                 let inputs = Inputs { parameters, tables: &tables, block: &block, pages: &pages };
                 plan.run(work, &inputs, &mut keys, &Space::new(BRIEF_MEMORY, &scratch))
             });
             let made = made.unwrap_or(Err(Halt::Declined));
+            if is_tiny && made.is_err() {
+                port.leave_connection().await;
+                keys.clear();
+                continue;
+            }
             let wanted = match made {
                 Ok(Made::Parts(_, blocks)) if !can_be_stored(&blocks) => return Ok(None),
                 Ok(made) => break Ok(Some(made)),
@@ -154,7 +164,7 @@ impl Run<'_> {
             self.note_search(table.id, keys_of(name, table)).await?;
         }
         self.cx.warn_all(&plan.warnings);
-        sources.tell(&views, &ranges, self.cx.listener);
+        sources.tell(&views, ranges, self.cx.listener);
         self.warn_of_views(sources).await?;
         made
     }

@@ -133,6 +133,7 @@ impl Session {
     /// Like [`Session::execute`].
     pub fn description<'a>(&'a mut self, script: &'a Script, at: usize) -> Reply<'a, Description> {
         Box::pin(async move {
+            self.leave_connection().await;
             self.end_unless_in_block();
             self.txn.begin_statement();
             let described = describe_statement(&mut self.lend(Call::silent(script, at))).await;

@@ -30,8 +30,19 @@ pub(crate) struct Known {
     /// The names that it has looked up.
     pub(crate) names: Vec<String>,
     pub(crate) verdict: Verdict,
-    /// The materialized view in which its last run has looked keys up, if it has also needed the catalog.
-    pub(crate) view: Mutex<Weak<OpenView>>,
+    /// See [`BriefPlan::is_by_key`].
+    pub(crate) is_by_key: bool,
+    pub(crate) last_view: Mutex<Option<LastView>>,
+}
+
+/// The materialized view in which the last run of some work has looked keys up.
+#[derive(Clone)]
+pub(crate) struct LastView {
+    /// Its key among the sources.
+    pub(crate) key: Arc<str>,
+    pub(crate) view: Weak<OpenView>,
+    /// Whether the run has also needed the list of the catalog.
+    pub(crate) lists: bool,
 }
 
 /// How some work is planned the next time.

@@ -38,17 +38,19 @@ impl Plans {
     }
 
     pub(super) fn script(&self, text: &str) -> Result<Script, Error> {
-        if text.len() > TEXT_BYTES {
-            return Script::parse(text);
-        }
-        let key = text.to_owned();
-        if let Some(script) = self.scripts.get(&key) {
+        if let Some(script) = self.known_script(text) {
             return Ok(script);
         }
         let script = Script::parse(text)?;
-        let bytes = 4 * text.len() + size_of_val(script.statements());
-        self.scripts.insert(key, script.clone(), bytes);
+        if text.len() <= TEXT_BYTES {
+            let bytes = 4 * text.len() + size_of_val(script.statements());
+            self.scripts.insert(text.to_owned(), script.clone(), bytes);
+        }
         Ok(script)
+    }
+
+    pub(super) fn known_script(&self, text: &str) -> Option<Script> {
+        (text.len() <= TEXT_BYTES).then(|| self.scripts.get(&text.to_owned()))?
     }
 
     /// Like [`sql::prepare`].

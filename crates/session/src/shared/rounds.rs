@@ -3,22 +3,38 @@
 
 use std::sync::{Arc, Mutex};
 
+use cortado_protocol::view::LOOK_UPS;
 use tokio::sync::SetOnce;
 
 use crate::lock::lock;
 
-/// The rounds of one read. One is under way while the next one gathers statements.
-pub(crate) struct Rounds<T> {
+/// The rounds of one read. One is under way while the next one gathers statements, each with a *wish* for what it reads.
+pub(crate) struct Rounds<T, W = ()> {
     /// The round that a statement joins.
-    open: Mutex<Arc<SetOnce<T>>>,
+    open: Mutex<Arc<Round<T, W>>>,
     /// The statement that asks has it.
     turn: tokio::sync::Mutex<()>,
     closes_late: bool,
 }
 
-impl<T> Default for Rounds<T> {
+struct Round<T, W> {
+    wishes: Mutex<Vec<W>>,
+    answer: SetOnce<T>,
+}
+
+impl<T, W> Round<T, W> {
+    fn new() -> Arc<Self> {
+        Arc::new(Self { wishes: Mutex::default(), answer: SetOnce::new() })
+    }
+}
+
+impl<T, W> Default for Rounds<T, W> {
     fn default() -> Self {
-        Self { open: Mutex::default(), turn: tokio::sync::Mutex::default(), closes_late: false }
+        Self {
+            open: Mutex::new(Round::new()),
+            turn: tokio::sync::Mutex::default(),
+            closes_late: false,
+        }
     }
 }
 
@@ -28,40 +44,70 @@ impl<T: Clone> Rounds<T> {
         Self { closes_late: true, ..Self::default() }
     }
 
-    /// The answer to a read that begins after this call. `ask` runs unless another statement reads first. Once `patience`
-    /// ends, it does not wait for the others any more.
-    ///
-    /// # Errors
-    /// That of its own `ask`.
+    /// Like [`Rounds::join_with`], for statements that all read the same.
     pub(crate) async fn join<E>(
         &self,
         patience: impl Future<Output = ()>,
         ask: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let round = Arc::clone(&lock(&self.open));
-        let _turn = tokio::select! {
-        biased;
-        answer = round.wait() => return Ok(answer.clone()),
-        turn = self.turn.lock() => Some(turn),
-        () = patience => None,
+        Ok(self.join_with(&(), patience, |_| ask).await?.0)
+    }
+}
+
+impl<T: Clone, W: Clone> Rounds<T, W> {
+    /// The answer to a read that begins after this call, and the place of the wish among those that were asked for. `ask` runs
+    /// unless another statement reads first. Once `patience` ends, it asks for itself alone.
+    ///
+    /// # Errors
+    /// That of its own `ask`.
+    pub(crate) async fn join_with<E, F: Future<Output = Result<T, E>>>(
+        &self,
+        wish: &W,
+        patience: impl Future<Output = ()>,
+        ask: impl FnOnce(Vec<W>) -> F,
+    ) -> Result<(T, usize), E> {
+        let (round, place) = self.enter(wish.clone());
+        let turn = tokio::select! {
+            biased;
+            answer = round.answer.wait() => return Ok((answer.clone(), place)),
+            turn = self.turn.lock() => Some(turn),
+            () = patience => None,
         };
-        if let Some(answer) = round.get() {
-            return Ok(answer.clone());
+        if let Some(answer) = round.answer.get() {
+            return Ok((answer.clone(), place));
         }
-        if !self.closes_late {
+        if turn.is_some() && !self.closes_late {
             self.close(&round);
         }
-        let answer = ask.await?;
+        let wishes = if turn.is_some() { lock(&round.wishes).clone() } else { vec![wish.clone()] };
+        let answer = ask(wishes).await?;
+        if turn.is_none() {
+            return Ok((answer, 0));
+        }
         self.close(&round);
-        // An impatient statement may have been faster.
-        let _ = round.set(answer.clone());
-        Ok(answer)
+        // Only the statement with the turn sets it.
+        let _ = round.answer.set(answer.clone());
+        Ok((answer, place))
     }
 
-    fn close(&self, round: &Arc<SetOnce<T>>) {
+    /// Adds a wish to the open round. A full round takes no more.
+    fn enter(&self, wish: W) -> (Arc<Round<T, W>>, usize) {
+        let mut open = lock(&self.open);
+        let round = Arc::clone(&open);
+        let mut wishes = lock(&round.wishes);
+        let place = wishes.len();
+        wishes.push(wish);
+        drop(wishes);
+        if place + 1 == LOOK_UPS {
+            *open = Round::new();
+        }
+        (round, place)
+    }
+
+    fn close(&self, round: &Arc<Round<T, W>>) {
         let mut open = lock(&self.open);
         if Arc::ptr_eq(&open, round) {
-            *open = Arc::default();
+            *open = Round::new();
         }
     }
 }
@@ -87,6 +133,27 @@ mod tests {
         answer.send(1).unwrap();
         assert_eq!(first.now_or_never(), Some(Ok(1)));
         assert_eq!(later.map(FutureExt::now_or_never), [Some(Ok(2)), Some(Ok(2))]);
+    }
+
+    #[test]
+    fn a_round_asks_once_for_the_wishes_of_its_statements() {
+        let (rounds, (answer, answered)) = (Rounds::default(), oneshot::channel());
+        let wishes = Vec::from_iter(0..=LOOK_UPS);
+        let mut first = Box::pin(rounds.join_with(&0, pending(), |_| answered));
+        let echo =
+            |wish| Box::pin(rounds.join_with(wish, pending(), |all| ready(Ok::<_, ()>(all))));
+        let mut later = Vec::from_iter(wishes.iter().map(echo));
+        assert!((&mut first).now_or_never().is_none());
+        assert!(later.iter_mut().all(|read| read.now_or_never().is_none()));
+        let impatient = rounds.join_with(&7, ready(()), |all| ready(Ok::<_, ()>(all)));
+        assert_eq!(impatient.now_or_never(), Some(Ok((vec![7], 0))));
+
+        answer.send(Vec::new()).unwrap();
+        assert!(first.now_or_never().is_some());
+        for (wish, read) in later.into_iter().enumerate() {
+            let (all, place) = read.now_or_never().unwrap().unwrap();
+            assert_eq!((all[place], all.len()), (wish, if wish < LOOK_UPS { LOOK_UPS } else { 2 }));
+        }
     }
 
     #[test]

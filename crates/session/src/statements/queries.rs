@@ -76,6 +76,7 @@ pub(super) async fn run_query(
     if let Some(rows) = run.look_up(&work).await? {
         return Ok(answer(rows));
     }
+    run.txn.leave_connection().await;
     if run.cx.env.options.detach {
         let ready = run.ready(PLAN, work).await?;
         ready.check_public()?;

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{Keys, NameId};
 use cortado_protocol::outbox::OutboxRequest;
-use cortado_protocol::view::{ALL_TIMES, Snapshot, ViewId};
+use cortado_protocol::view::{ALL_TIMES, LookUp, Page, Snapshot, ViewId};
 use cortado_sdk::{Error, terms};
 use futures_util::future::{join_all, try_join_all};
 
 use super::Transaction;
 use crate::Listener;
+use crate::remote::look_ups::Share;
 use crate::remote::snapshots;
 use crate::shared::Reach;
 use crate::streams::outbox;
@@ -39,14 +40,28 @@ impl Transaction {
         self.pin_cuts(streams, query).await
     }
 
-    /// Lists the catalog for a look-up, and takes the cut of the view that it will probably read in the same round.
-    pub(crate) async fn begin_look_up(&mut self, view: &NamedView) -> Result<(), Error> {
+    /// Takes the cut of the view that a look-up will probably read, and the rows of its wish. It `lists` the catalog in the same
+    /// round.
+    pub(crate) async fn begin_look_up(
+        &mut self,
+        view: &NamedView,
+        wish: Option<LookUp>,
+        lists: bool,
+    ) -> Result<(), Error> {
         if self.catalog.is_none() && self.contended.is_empty() {
-            let (listed, snapshot) = self.remote()?.begin_with(view).await?;
-            self.begin_at(listed);
+            let Share { listed, snapshot, page } =
+                self.remote()?.look_up(view, &wish, lists).await?;
+            listed.into_iter().for_each(|listed| self.begin_at(listed));
+            self.sight.page = snapshot.clone().zip(wish.zip(page));
             self.sight.cut = snapshot.map(|snapshot| (view.name_id(), snapshot));
         }
         Ok(())
+    }
+
+    /// The first page of a look-up in the only view of a snapshot, if it has come with that.
+    pub(crate) fn early_page(&mut self, snapshot: &Arc<Snapshot>, wanted: &LookUp) -> Option<Page> {
+        let (of, (wish, page)) = self.sight.page.take()?;
+        (Arc::ptr_eq(&of, snapshot) && wish == *wanted).then_some(page)
     }
 
     /// Lets all later reads of some streams see the present moment. The transaction depends on all their events.

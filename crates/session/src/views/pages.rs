@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cortado_engine::view::Having;
 use cortado_engine::{Block, Spool};
 use cortado_protocol::JobId;
-use cortado_protocol::view::{PageRequest, ViewRequest, ViewResponse};
+use cortado_protocol::view::{Page, PageRequest, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use super::requests as views;
@@ -27,24 +27,29 @@ pub(crate) struct Pages {
 
 impl Pages {
     /// Fetches the requested page and all later ones; `None` if the snapshot or the view is gone. Only an
-    /// expression of the columns with the places in `read` can make it fail; `None` stands for all.
+    /// expression of the columns with the places in `read` can make it fail; `None` stands for all. The first page may have
+    /// come `early`.
     pub(crate) async fn fetch(
         port: &Arc<dyn Port>,
         stream: JobId,
         having: Having,
         read: Option<BTreeSet<usize>>,
-        mut request: PageRequest,
+        (mut request, mut early): (PageRequest, Option<Page>),
         folder: &Path,
     ) -> Result<Option<Self>, Error> {
         let is_filtered = matches!(having, Having::Applies);
         let kind = |page| ViewRequest::Page { page, is_filtered, columns: read.clone() };
         let (mut pages, spool) = (Self::default(), Spool::default());
         loop {
-            let (next, page) = match views::ask(&**port, stream, kind(request.clone())).await? {
-                Some((ViewResponse::Page { next }, page)) => (next, Block::from(page)),
-                Some((ViewResponse::Expired, _)) | None => return Ok(None),
-                Some(_) => return Err(Error::unexpected()),
+            let Page { rows, next } = match early.take() {
+                Some(page) => page,
+                None => match views::ask(&**port, stream, kind(request.clone())).await? {
+                    Some((ViewResponse::Page { next }, rows)) => Page { rows, next },
+                    Some((ViewResponse::Expired, _)) | None => return Ok(None),
+                    Some(_) => return Err(Error::unexpected()),
+                },
             };
+            let page = Block::from(rows);
             pages.bytes += page.len() as u64;
             if pages.bytes > MEMORY_BYTES {
                 port.enter_slow_queue().await?;

@@ -39,9 +39,31 @@ pub(crate) struct Indexes {
 
 /// The ids that a node knows of a stream, by slot. They only make folds quicker.
 #[derive(Default)]
-pub struct SlotIds(BTreeMap<Slot, Indexes>);
+pub struct SlotIds(BTreeMap<Slot, Box<Indexes>>);
 
 impl SlotIds {
+    /// The slots that it has ids of.
+    #[must_use]
+    pub fn slots(&self) -> SlotSet {
+        self.0.keys().copied().collect()
+    }
+
+    /// Takes the ids of some slots out.
+    #[must_use]
+    pub fn take(&mut self, slots: SlotSet) -> Self {
+        Self(self.0.extract_if(.., |slot, _| slots.contains(*slot)).collect())
+    }
+
+    /// Puts back what was taken out.
+    pub fn put_back(&mut self, taken: Self) {
+        self.0.extend(taken.0);
+    }
+
+    /// Drops the slots that no fold has needed for long.
+    pub fn drop_unused(&mut self, now: Duration) {
+        self.0.retain(|_, of| of.batches.used >= now.saturating_sub(COLD_AFTER.1));
+    }
+
     /// What a fold of some slots may read of the batches near it: all parts, and the batches that an index lacks.
     #[must_use]
     pub fn unknown(&self, slots: SlotSet, mut near: BatchSet) -> BatchSet {
@@ -92,7 +114,6 @@ impl SlotIds {
             batches.drop_cold(since);
             batches.live = (!has_horizon).then(|| Arc::clone(&near.batches));
         }
-        self.0.retain(|_, of| of.batches.used >= now.saturating_sub(most));
     }
 
     pub(crate) fn of(&mut self, slot: Slot) -> &mut Indexes {

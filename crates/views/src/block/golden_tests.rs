@@ -7,11 +7,12 @@ use golden::{Format, Golden};
 use serde_json::json;
 
 use super::{BlockReader, BlockWriter, Record};
+use crate::address::Address;
 use crate::compaction::RETIRED;
 use crate::digests::{DIGESTS, digest_of};
 use crate::manifest::Manifest;
 use crate::revisions::next_view_id;
-use crate::run::{Address, Run, Stripe, Void};
+use crate::run::{Run, Stripe, Void};
 use crate::shard::Sharding;
 use crate::tree::{History, Tree};
 
@@ -30,7 +31,7 @@ fn a_block_of_states_and_digests_keeps_its_bytes() {
     records.iter().for_each(|record| writer.push(record).unwrap());
     let block = writer.take().unwrap();
     golden.bytes("records of a block", &block.bytes().unwrap());
-    let mut reader = BlockReader::open(&block).unwrap();
+    let mut reader = BlockReader::new(super::OpenBlock::new(&block).unwrap().into()).unwrap();
     for record in records {
         assert_eq!(reader.record(), record);
         reader.advance().unwrap();

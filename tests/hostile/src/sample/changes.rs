@@ -10,8 +10,8 @@ use cortado_protocol::stream::{
     StreamResponse, Vacuum, Vacuumed, Verdict,
 };
 use cortado_protocol::view::{
-    Acknowledgement, KeyRange, PageRequest, Shards, Succession, ViewId, ViewOptions, ViewRequest,
-    ViewResponse, Worker,
+    Acknowledgement, KeyRange, LookUp, PageRequest, Shards, Succession, ViewId, ViewOptions,
+    ViewRequest, ViewResponse, Worker,
 };
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, PartOf, Rules, Slot, SlotSet};
 
@@ -153,6 +153,11 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         StreamRequest::View(ViewRequest::Shards(page)),
         StreamRequest::View(ViewRequest::Workers),
         StreamRequest::View(ViewRequest::Unmatched(ViewId(2))),
+        StreamRequest::View(ViewRequest::LookUps {
+            snapshot: 1,
+            view: ViewId(2),
+            wanted: vec![LookUp { range: KeyRange::all(), columns: [1].into() }],
+        }),
         StreamRequest::Open(Publisher { name: "p".into(), ..Publisher::default() }.bulk()),
     ]
     .map(|request| ClientRequest::Stream(JobId(1), request))

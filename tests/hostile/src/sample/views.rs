@@ -73,12 +73,13 @@ pub(super) fn requests() -> [ViewRequest; 6] {
     ]
 }
 
-pub(super) fn responses() -> [ViewResponse; 5] {
+pub(super) fn responses() -> [ViewResponse; 6] {
     [
         ViewResponse::Views(snapshot().views),
         ViewResponse::Definition,
         ViewResponse::Snapshot(Box::new(snapshot())),
         ViewResponse::Page { next: Some(vec![2]) },
         ViewResponse::Expired,
+        ViewResponse::LookedUp,
     ]
 }

@@ -23,8 +23,8 @@ impl SlotTasks {
         self.advance_folds(facts, out);
         let Some(work) = self.all.get_mut(&key) else { return Vec::new() };
         let Products { outputs, resident, entries, parcels } = products;
-        for (name, stripe) in resident {
-            self.hosting.lease(facts.now, work.job, key.0).keep(name, stripe);
+        if !resident.is_empty() {
+            self.hosting.lease(facts.now, work.job, key.0).keep(resident);
         }
         shipping::send(out, work.job, key.0, parcels);
         let heads = entries.iter().map(|entry| entry.head.clone()).collect();

@@ -7,7 +7,7 @@ use cortado_protocol::job::JobEntry;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Coverage, Edge, JobId, SlotSet};
 use cortado_stream::{SlotIds, batch_set};
-use cortado_views::FoldRequest;
+use cortado_views::{FoldRequest, Scope};
 use cortado_windows::Wanted;
 
 use crate::facts::Facts;
@@ -37,6 +37,10 @@ impl Fold {
 
     fn has_mixed_keys(&self) -> bool {
         matches!(self, Self::Views(request, _) if request.has_mixed_keys())
+    }
+
+    fn packs(&self) -> bool {
+        matches!(self, Self::Views(request, _) if matches!(request.scope, Scope::Compact(_)))
     }
 
     /// The slots that store the events of these slots.
@@ -75,23 +79,42 @@ impl Fold {
     }
 }
 
+#[derive(Default)]
 struct Cached {
-    /// A task holds a clone while it runs.
-    ids: Arc<Mutex<SlotIds>>,
+    /// Those that no task has.
+    ids: SlotIds,
+    /// Those of each task, which holds a clone while it runs.
+    lent: Vec<(SlotSet, Arc<Mutex<SlotIds>>)>,
     used: Duration,
     horizon: Duration,
 }
 
-/// The id indexes of all streams. One fold of a stream runs at a time, so that each finds the ids of the last one.
+impl Cached {
+    /// Takes back the ids of the tasks that have ended. One that has panicked may have left them half changed.
+    fn take_back(&mut self) {
+        for (_, ids) in self.lent.extract_if(.., |(_, ids)| Arc::strong_count(ids) == 1) {
+            let whole = Arc::into_inner(ids).and_then(|ids| ids.into_inner().ok());
+            self.ids.put_back(whole.unwrap_or_default());
+        }
+    }
+
+    fn lent_slots(&self) -> SlotSet {
+        self.lent.iter().fold(SlotSet::EMPTY, |all, (slots, _)| all.or(*slots))
+    }
+}
+
+/// The id indexes of all streams. One fold of a slot runs at a time, so that each finds the ids of the last one.
 /// Folds with mixed keys find events in other slots, so they have indexes of their own.
 #[derive(Default)]
 pub(super) struct IdCache(SmallMap<(JobId, bool), Cached>);
 
 impl IdCache {
-    pub(super) fn is_in_use(&self, job: JobId) -> bool {
-        self.0
-            .iter()
-            .any(|((other, _), cached)| *other == job && Arc::strong_count(&cached.ids) > 1)
+    /// Whether a task has ids that a fold of these slots needs.
+    pub(super) fn is_in_use(&mut self, job: JobId, slots: SlotSet, fold: &Fold) -> bool {
+        self.0.get_mut(&(job, fold.has_mixed_keys())).is_some_and(|cached| {
+            cached.take_back();
+            !cached.lent_slots().and(slots).is_empty()
+        })
     }
 
     /// The batches and parts that a fold may read. These are all that are near, unless it `trusts` the index.
@@ -103,13 +126,8 @@ impl IdCache {
         trusts: bool,
     ) -> Vec<(Edge, Coverage)> {
         let (folded, near) = fold.batches();
-        let ids = self
-            .0
-            .get(&(job, fold.has_mixed_keys()))
-            .filter(|_| trusts)
-            .and_then(|cached| cached.ids.try_lock().ok());
-        let mut all = match ids {
-            Some(ids) => ids.unknown(slots, near),
+        let mut all = match self.0.get(&(job, fold.has_mixed_keys())).filter(|_| trusts) {
+            Some(cached) => cached.ids.unknown(slots, near),
             None => near,
         };
         batch_set::extend(&mut all, &folded);
@@ -127,15 +145,19 @@ impl IdCache {
     ) -> Option<FoldTask> {
         let (plan, target) = (facts.plan_of(job)?, fold.target(facts, job).ok()?);
         let horizon_ms = plan.stream.as_ref().map_or(0, |stream| stream.horizon_ms());
-        let key = (job, fold.has_mixed_keys());
-        // A task that has panicked may have left the index half changed.
-        let kept = self.0.remove(&key).map(|cached| cached.ids).filter(|ids| !ids.is_poisoned());
-        let (ids, now, memory) = (kept.unwrap_or_default(), facts.now, facts.config.memory.fold);
-        let horizon = Duration::from_millis(horizon_ms.unsigned_abs());
-        self.0.insert(key, Cached { ids: Arc::clone(&ids), used: now, horizon });
+        let (now, memory) = (facts.now, facts.config.memory.fold);
+        let cached = self.0.get_or_default((job, fold.has_mixed_keys()));
+        (cached.used, cached.horizon) = (now, Duration::from_millis(horizon_ms.unsigned_abs()));
+        let ids = Arc::new(Mutex::new(cached.ids.take(slots)));
+        cached.lent.push((slots, Arc::clone(&ids)));
+        // A compaction packs a few slots at a time, and may be the only work here.
+        if !fold.packs() {
+            cached.ids.drop_unused(now);
+        }
+        let all_slots = cached.ids.slots().or(cached.lent_slots()).len().max(1);
         let batches = map_of(needs.iter().cloned());
         let entries = facts.located(job, needs.iter(), fold.read_slots(facts, job, slots));
-        let ids_memory = facts.config.memory.ids / self.0.len();
+        let ids_memory = facts.config.memory.ids / self.0.len() / all_slots * slots.len();
         let destination = if let Fold::Views(_, to) = fold { to.clone() } else { None };
         Some(FoldTask {
             plan,

@@ -8,63 +8,78 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cortado_protocol::job::JobEntry;
-use cortado_protocol::peer::EdgeCoverage;
-use cortado_protocol::{Coverage, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet};
-use cortado_views::{Address, Fences, Run};
+use cortado_protocol::peer::{Cargo, EdgeCoverage};
+use cortado_protocol::{Coverage, EntryKey, JobId, META_SLOT, NodeId, Slot, SlotSet, frame};
+use cortado_views::{Address, BlockCache, Run};
 
 use crate::facts::Facts;
 use crate::jobs::sources::{Lack, of_log, whole_log};
 use crate::maps::SmallMap;
 use crate::storage::excerpt::Excerpt;
-use crate::streams::shard_work::{Inputs, ShardRequest, ShardWork};
+use crate::streams::shard_work::{Inputs, Named, ShardRequest, ShardWork};
 use crate::streams::task::shard_reader::{Segment, ShardReader};
 use crate::streams::task::shards::ShardTask;
 
 /// How long the memory stays after the last word of its coordinator.
 const LEASE: Duration = Duration::from_secs(60);
 
+/// The fold of a parcel, and what it has.
+type ParcelId = (u64, Cargo);
+
 /// The memory of this host, by stream and coordinator.
-#[derive(Default)]
-pub(crate) struct Hosting(SmallMap<(JobId, NodeId), Lease>);
+pub(crate) struct Hosting {
+    leases: SmallMap<(JobId, NodeId), Lease>,
+    cache: BlockCache,
+}
 
 /// What this host keeps for one coordinator of a stream.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Lease {
     until: Duration,
     /// By name and shard.
     segments: BTreeMap<(u64, Slot), Bytes>,
+    /// The greatest name that it has had. Segments with a greater one may be on their way.
+    newest: u64,
     /// By fold and slots.
     parcels: SmallMap<(u64, SlotSet), Bytes>,
-    /// The first bytes of a parcel, by its sender.
-    arriving: SmallMap<NodeId, ((u64, SlotSet), Vec<u8>)>,
-    fences: Fences,
+    /// The first bytes of a parcel, by its sender and by whether it has segments. These overtake partial states.
+    arriving: SmallMap<(NodeId, bool), (ParcelId, Vec<u8>)>,
+    cache: BlockCache,
 }
 
 impl Lease {
-    /// Keeps the segments of a stripe.
-    pub(super) fn keep(&mut self, name: u64, stripe: Vec<(Slot, Bytes)>) {
-        self.segments.extend(stripe.into_iter().map(|(shard, bytes)| ((name, shard), bytes)));
+    fn new(cache: BlockCache) -> Self {
+        let (until, segments, newest, parcels, arriving) = Default::default();
+        Self { until, segments, newest, parcels, arriving, cache }
     }
 
-    /// Takes a chunk of the parcel of a fold and some slots. After a gap, the parcel is lost.
+    pub(super) fn keep(&mut self, named: Named) {
+        for (name, stripe) in named {
+            self.segments.extend(stripe.into_iter().map(|(shard, bytes)| ((name, shard), bytes)));
+            self.newest = self.newest.max(name);
+        }
+    }
+
+    /// Takes a chunk of a parcel of a fold. After a gap, the parcel is lost.
     pub(crate) fn receive(
         &mut self,
         from: NodeId,
-        parcel: (u64, SlotSet),
+        parcel: ParcelId,
         offset: u64,
         len: u64,
         chunk: &[u8],
     ) {
+        let from = (from, parcel.1 == Cargo::Segments);
         let begun = self.arriving.remove(&from).filter(|(other, _)| *other == parcel && offset > 0);
         let mut bytes = begun.map(|(_, bytes)| bytes).unwrap_or_default();
         if bytes.len() as u64 != offset {
             return;
         }
         bytes.extend_from_slice(chunk);
-        if bytes.len() as u64 == len {
-            self.parcels.insert(parcel, bytes.into());
-        } else {
-            self.arriving.insert(from, (parcel, bytes));
+        match parcel {
+            _ if bytes.len() as u64 != len => _ = self.arriving.insert(from, (parcel, bytes)),
+            (fold, Cargo::Partials(slots)) => _ = self.parcels.insert((fold, slots), bytes.into()),
+            (_, Cargo::Segments) => self.keep(frame::from_postcard(&bytes).unwrap_or_default()),
         }
     }
 
@@ -73,15 +88,22 @@ impl Lease {
         let stays = |name: u64| name >= below || names.contains(name);
         self.segments.retain(|(name, _), _| stays(*name));
         self.parcels.retain(|(fold, _), _| stays(*fold));
-        self.arriving.retain(|_, ((fold, _), _)| stays(*fold));
+        // Segments outlast the name of their fold.
+        self.arriving.retain(|_, ((fold, cargo), _)| *cargo == Cargo::Segments || stays(*fold));
     }
 
-    /// The name of a stripe of some runs that should be here, and is not.
-    pub(super) fn lost(&self, runs: &[Run]) -> Option<u64> {
+    /// The least name of a stripe of some runs that should be here, and is not.
+    pub(super) fn lacked(&self, runs: &[Run]) -> Option<u64> {
         let lacks = |&(name, shards): &(u64, SlotSet)| {
             shards.iter().any(|shard| !self.segments.contains_key(&(name, shard)))
         };
-        runs.iter().flat_map(Run::resident).find(lacks).map(|(name, _)| name)
+        runs.iter().flat_map(Run::resident).filter(lacks).map(|(name, _)| name).min()
+    }
+
+    /// Whether the coordinator's segments with a name may still come. It does not wait for their arrival, so the request
+    /// of another node may overtake them.
+    pub(super) const fn may_come(&self, name: u64) -> bool {
+        name > self.newest
     }
 
     /// Whether some work lacks partial states.
@@ -117,7 +139,7 @@ impl Lease {
 
     /// The segments of some runs, for a scan that may outlast their snapshot; `None` if one is not here.
     pub(super) fn copy(&self, runs: &[Run]) -> Option<Self> {
-        let mut copy = Self { fences: self.fences.clone(), ..Self::default() };
+        let mut copy = Self::new(self.cache.clone());
         for (name, shards) in runs.iter().flat_map(Run::resident) {
             for place in shards.iter().map(|shard| (name, shard)) {
                 copy.segments.insert(place, self.segments.get(&place)?.clone());
@@ -144,8 +166,8 @@ impl Lease {
         for id in &inputs.views {
             views.insert(*id, Arc::clone(log.views.get(*id)?));
         }
-        let (fences, step_bytes) = (self.fences.clone(), facts.config.memory.view_step());
-        Some(ShardReader { views, segments, fences, step_bytes })
+        let (cache, step_bytes) = (self.cache.clone(), facts.config.memory.view_step());
+        Some(ShardReader { views, segments, cache, step_bytes })
     }
 
     fn segment(&self, facts: &Facts, job: JobId, address: Address, shard: Slot) -> Option<Segment> {
@@ -164,16 +186,22 @@ impl Lease {
 }
 
 impl Hosting {
+    pub(super) fn new(cache_bytes: usize) -> Self {
+        Self { leases: SmallMap::default(), cache: BlockCache::within(cache_bytes) }
+    }
+
     /// What is kept for a coordinator. It stays for longer.
     pub(crate) fn lease(&mut self, now: Duration, job: JobId, coordinator: NodeId) -> &mut Lease {
-        let lease = self.0.get_or_default((job, coordinator));
+        let lease = self
+            .leases
+            .get_or_insert((job, coordinator), Lease::new(self.cache.of(job, coordinator)));
         lease.until = now + LEASE;
         lease
     }
 
     /// Bytes of all segments and parcels.
     pub(crate) fn bytes(&self) -> usize {
-        self.0
+        self.leases
             .values()
             .flat_map(|lease| lease.segments.values().chain(lease.parcels.values()))
             .map(Bytes::len)
@@ -181,11 +209,13 @@ impl Hosting {
     }
 
     pub(super) fn tick(&mut self, now: Duration) {
-        self.0.retain(|_, lease| now < lease.until);
+        self.leases.retain(|_, lease| now < lease.until);
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.0.retain(|(other, _), _| *other != job);
+        if self.leases.extract_if(|(other, _), _| *other == job).count() > 0 {
+            self.cache.forget(job);
+        }
     }
 }
 

@@ -29,7 +29,7 @@ impl Bench {
     /// This node holds these batches, and is asked.
     fn asked_with(numbers: &[u64]) -> Self {
         let (facts, out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
-        let mut bench = Self { facts, out, tasks: SlotTasks::default() };
+        let mut bench = Self { tasks: SlotTasks::new(&facts.config.memory), facts, out };
         numbers.iter().for_each(|number| bench.hold(*number));
         bench.ask(0);
         bench
@@ -158,7 +158,7 @@ impl Bench {
     /// This node has a stream with columns and three batches, which are these records.
     fn with_stream() -> (Self, Vec<Bytes>) {
         let (facts, out) = (facts_of(&["a", "b", "c"]), Outbox::new(1));
-        let mut bench = Self { facts, out, tasks: SlotTasks::default() };
+        let mut bench = Self { tasks: SlotTasks::new(&facts.config.memory), facts, out };
         let plan = "name = 's'\n[stream]\nid = 'i'\ntime = 't'\n[[columns]]\nname = 't'\ntype = 'timestamp'";
         let spec = JobSpec { plan_toml: plan.to_owned(), tables: Vec::new(), ..spec_of(JOB) };
         bench.apply(JobEntry::spec(Rules::V2, spec));

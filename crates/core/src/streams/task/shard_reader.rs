@@ -11,7 +11,7 @@ use cortado_engine::view::{EventColumn, View, VisitEvents};
 use cortado_protocol::view::{KeyRange, ViewId};
 use cortado_protocol::{META_SLOT, Slot, SlotSet};
 use cortado_stream::Attachment;
-use cortado_views::{Address, Fences, Readable, Reading, TreeError};
+use cortado_views::{Address, BlockCache, Readable, Reading, TreeError};
 
 use super::parts::read;
 use crate::storage::excerpt::{self, Excerpt};
@@ -23,7 +23,7 @@ use crate::streams::view_log::StoredView;
 pub(crate) struct ShardReader {
     pub(crate) views: BTreeMap<ViewId, Arc<StoredView>>,
     pub(crate) segments: BTreeMap<(Address, Slot), Segment>,
-    pub(crate) fences: Fences,
+    pub(crate) cache: BlockCache,
     pub(crate) step_bytes: usize,
 }
 
@@ -71,8 +71,8 @@ impl ShardReader {
                 TreeError::Missing
             })
         };
-        let (view, fences, step_bytes) = (self.view(view)?, &self.fences, self.step_bytes);
-        work(Reading { view, load: &load, fences, step_bytes })
+        let (view, cache, step_bytes) = (self.view(view)?, &self.cache, self.step_bytes);
+        work(Reading { view, load: &load, cache, step_bytes })
             .map_err(|error| stopped.take().unwrap_or(error.into()))
     }
 }

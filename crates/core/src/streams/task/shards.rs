@@ -10,12 +10,16 @@ use cortado_protocol::client::ClientResponse;
 use cortado_protocol::entry::{Entry, Source};
 use cortado_protocol::limits::CHUNK_BYTES;
 use cortado_protocol::stream::StreamResponse;
-use cortado_protocol::view::{ViewId, ViewResponse};
+use cortado_protocol::view::{FoundPages, LookUp, ViewId, ViewResponse};
 use cortado_protocol::{EntryKey, JobId, Slot, SlotSet, frame};
 use cortado_stream::PackedRows;
-use cortado_views::{Compaction, Label, Parcel, Sharding, Sweep, TreeError, merge_partials};
+use cortado_views::{
+    Bookmark, Compaction, Label, Parcel, Readable, Reading, Sharding, Sweep, TreeError,
+    merge_partials,
+};
 
 use super::shard_reader::ShardReader;
+use crate::memory::TINY_BYTES;
 use crate::storage::reading::{Records, Stop};
 use crate::streams::shard_work::{
     MergeAnswer, PageWanted, Products, ShardRequest, ShardWork, Storage, SweepAnswer,
@@ -23,6 +27,10 @@ use crate::streams::shard_work::{
 
 /// Bytes of a view's rows after which an entry ends, before compression.
 const ROWS_BYTES: usize = 2 << 20;
+/// The page of a look-up among others takes this share of a step.
+const LOOK_UP_SHARE: usize = 8;
+/// Together they may take a step, and at least so many bytes.
+const LOOK_UPS_BYTES: usize = 64 << 10;
 
 /// A request with all that it needs of this node.
 #[derive(Debug)]
@@ -41,8 +49,10 @@ impl ShardTask {
     pub(crate) fn run(&self, records: &dyn Records) -> Result<Products, Stop> {
         let mut made = Products::default();
         let answer = match &self.request.work {
-            ShardWork::Absorb { slots, stamp, views, .. } => {
-                self.absorb(*slots, *stamp, views, &mut made)?
+            ShardWork::Absorb { fold, slots, stamp, views, hosts } => {
+                let additions = self.absorb(*slots, *stamp, views, &mut made)?;
+                hosts.iter().for_each(|hosts| made.ship_segments(*fold, hosts));
+                additions
             }
             ShardWork::Merge(view, merge, storage) => {
                 frame::to_postcard(&self.merge(*view, merge, *storage, records, &mut made)?)
@@ -51,6 +61,9 @@ impl ShardTask {
                 frame::to_postcard(&self.sweep(*view, sweep, *name, records, &mut made)?)
             }
             ShardWork::Page(view, wanted) => self.page(*view, wanted, records)?,
+            ShardWork::LookUps(id, view, wanted) => {
+                frame::to_postcard(&self.look_up(*id, view, wanted, records)?)
+            }
             ShardWork::Baseline(view, shard, baseline, after) => {
                 let (label, mut cursor) = (self.label(*view), after.clone());
                 let rows = self.reader.read(*view, records, |reading| {
@@ -69,6 +82,13 @@ impl ShardTask {
     /// Whether it copies runs from the meta slot into shards.
     pub(crate) fn is_resharding(&self) -> bool {
         matches!(&self.request.work, ShardWork::Merge(_, merge, _) if merge.resharding.is_some())
+    }
+
+    /// Whether it only makes segments of a few partial states.
+    pub(crate) fn is_tiny(&self) -> bool {
+        matches!(self.request.work, ShardWork::Absorb { .. })
+            && self.parcels.iter().map(Bytes::len).sum::<usize>() <= TINY_BYTES
+            && self.reader.views.values().all(|view| view.query().is_some())
     }
 
     fn label(&self, view: ViewId) -> Label<'_> {
@@ -166,6 +186,33 @@ impl ShardTask {
             .reader
             .read(id, records, |reading| view.page(range, start, having, &is_wanted, reading))?;
         Ok(response(StreamResponse::View(ViewResponse::Page { next: page.next }), page.rows))
+    }
+
+    /// Each look-up gets a small page, so that none holds the others up. One that fails is left out.
+    fn look_up(
+        &self,
+        id: ViewId,
+        view: &Readable,
+        wanted: &[(usize, Bookmark, LookUp)],
+        records: &dyn Records,
+    ) -> Result<FoundPages, Stop> {
+        self.reader.read(id, records, |reading| {
+            let (mut found, mut room) = (FoundPages::new(), reading.step_bytes.max(LOOK_UPS_BYTES));
+            let small =
+                Reading { step_bytes: reading.step_bytes.div_ceil(LOOK_UP_SHARE), ..reading };
+            for (place, start, LookUp { range, columns }) in wanted {
+                match view.page(range, start, Having::Applies, &|at| columns.contains(&at), small) {
+                    Ok(page) if page.rows.len() <= room => {
+                        room -= page.rows.len();
+                        found.push((*place, page));
+                    }
+                    Err(TreeError::Missing) => return Err(TreeError::Missing),
+                    Ok(_) => break,
+                    Err(_) => {}
+                }
+            }
+            Ok(found)
+        })
     }
 }
 

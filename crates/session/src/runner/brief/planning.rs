@@ -1,9 +1,10 @@
 //! Finds the brief plan of some work in the cache, or makes it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use cortado_engine::brief::{BriefPlan, Parameters, shape_of, values_of};
 use cortado_engine::sql::{self, AtSnapshot, Catalog, Parameter, StoredTable, Unprepared, Work};
+use cortado_engine::view::Ranges;
 use cortado_protocol::catalog::{Keys, ObjectKind};
 use cortado_sdk::Error;
 
@@ -11,11 +12,11 @@ use crate::lock::lock;
 use crate::planner::Lookup;
 use crate::planner::definers::{AS, add_plain_view};
 use crate::planner::lookup::{add_cached, begin_lookup};
-use crate::planner::sources::Sources;
+use crate::planner::sources::{Sources, look_up_of};
 use crate::planner::system::context_of;
 use crate::planner::wanted::Wanted;
 use crate::planner::wanted::searched;
-use crate::shared::briefs::{Known, Template, Verdict};
+use crate::shared::briefs::{Known, LastView, Template, Verdict};
 use crate::system::Layout;
 use crate::{Run, StatementContext};
 
@@ -23,6 +24,7 @@ use crate::{Run, StatementContext};
 pub(super) struct Brief {
     pub(super) plan: Arc<BriefPlan>,
     pub(super) parameters: Parameters,
+    pub(super) ranges: Ranges,
     /// The tables and the views that it names.
     pub(super) sources: Sources,
     /// What the cache has had for it.
@@ -36,14 +38,26 @@ pub(super) enum Scope {
     Step,
     /// Tables and views, for a query that is a transaction of its own.
     LookUp,
-    /// The same, but it must read a view.
+    /// The same, but it must read a view, or look up the rows of all tables by key.
+    LookUpByKey,
+    /// It must read a view.
     LookUpInView,
 }
 
 impl Scope {
-    fn admits(self, sources: &Sources) -> bool {
-        self != Self::LookUpInView || !sources.views.is_empty()
+    fn admits(self, sources: &Sources, is_by_key: bool) -> bool {
+        match self {
+            Self::Step | Self::LookUp => true,
+            Self::LookUpByKey => is_by_key || !sources.views.is_empty(),
+            Self::LookUpInView => !sources.views.is_empty(),
+        }
     }
+}
+
+/// Gives a plan its values, and finds what it reads with these.
+fn bind(plan: &BriefPlan, given: Parameters) -> Option<(Parameters, Ranges)> {
+    let parameters = plan.complete(given)?;
+    plan.ranges(&parameters).map(|ranges| (parameters, ranges))
 }
 
 impl Run<'_> {
@@ -82,9 +96,23 @@ impl Run<'_> {
         let mut template = Template::new(general, is_shape, catalog, parameters.signature());
         let (key, mut sources) = (template.key(&self.txn.me()), Sources::default());
         let known = shared.briefs.get(&key);
-        let last_view = known.as_ref().and_then(|known| lock(&known.view).upgrade());
-        if let Some(view) = last_view.filter(|_| scope != Scope::Step) {
-            Box::pin(self.txn.begin_look_up(&view.named)).await?;
+        if !known.as_ref().is_some_and(|known| matches!(known.verdict, Verdict::Generic(_))) {
+            self.txn.leave_connection().await;
+        }
+        let (mut parameters, mut bound) = (Some(parameters), None);
+        if let Some(known) = known.as_ref().filter(|_| scope != Scope::Step)
+            && let Some(LastView { key, view, lists }) = { lock(&known.last_view).clone() }
+            && let Some(view) = view.upgrade()
+        {
+            if let Verdict::Generic(plan) = &known.verdict
+                && known.template.signature == template.signature
+            {
+                bound = parameters.take().and_then(|given| bind(plan, given));
+            }
+            let wish = bound.as_ref().and_then(|(_, ranges)| look_up_of(ranges, &key, &view));
+            if lists || wish.is_some() {
+                self.txn.begin_look_up(&view.named, wish, lists).await?;
+            }
         }
         let mut names = Vec::new();
         for name in known.iter().flat_map(|known| &known.names) {
@@ -97,20 +125,25 @@ impl Run<'_> {
                 return Ok(None);
             }
         }
-        let verdict = known.as_ref().filter(|known| known.template == template);
-        let plan = match verdict.map(|known| &known.verdict) {
-            Some(Verdict::Stages) => None,
-            Some(_) if !scope.admits(&sources) => None,
-            Some(Verdict::Generic(plan)) => Some(Arc::clone(plan)),
-            verdict => {
-                let names = names.into_iter().cloned().collect();
+        let fitting = known.as_ref().filter(|known| known.template == template);
+        let plan = match fitting.map(|known| (&known.verdict, known.is_by_key)) {
+            Some((Verdict::Stages, _)) => None,
+            Some((_, is_by_key)) if !scope.admits(&sources, is_by_key) => None,
+            Some((Verdict::Generic(plan), _)) => Some(Arc::clone(plan)),
+            before => {
+                // If the values went to the plan of an earlier definition, this run takes stages.
+                bound = None;
+                self.txn.leave_connection().await;
+                let (names, before) =
+                    (names.into_iter().cloned().collect(), before.map(|(verdict, _)| verdict));
                 let planning =
-                    self.plan_anew(work, scope, (key, template), names, verdict, &mut sources);
-                Box::pin(planning).await?.filter(|_| scope.admits(&sources))
+                    self.plan_anew(work, scope, (key, template), names, before, &mut sources);
+                Box::pin(planning).await?.filter(|plan| scope.admits(&sources, plan.is_by_key()))
             }
         };
         Ok(plan.and_then(|plan| {
-            Some(Brief { parameters: plan.complete(parameters)?, plan, sources, known })
+            let (parameters, ranges) = bound.or_else(|| bind(&plan, parameters?))?;
+            Some(Brief { plan, parameters, ranges, sources, known })
         }))
     }
 
@@ -149,7 +182,9 @@ impl Run<'_> {
             (_, Some(_)) => Verdict::Custom,
         };
         (catalog.parameters, catalog.context) = Default::default();
-        let known = Arc::new(Known { template, names, verdict, view: Default::default() });
+        let is_by_key = plan.as_ref().is_some_and(|plan| plan.is_by_key());
+        let known =
+            Arc::new(Known { template, names, verdict, is_by_key, last_view: Mutex::default() });
         self.txn.shared().briefs.insert(key, Arc::clone(&known), known.bytes());
         Ok(plan)
     }

@@ -68,7 +68,8 @@ pub(super) async fn copy_stream(
         for view in wanted {
             let first =
                 PageRequest { snapshot: cut.id, view, range: KeyRange::all(), from: Vec::new() };
-            let fetched = Pages::fetch(&port, job, Having::Applies, None, first, folder).await;
+            let fetched =
+                Pages::fetch(&port, job, Having::Applies, None, (first, None), folder).await;
             pages.push(fetched.and_then(|pages| pages.ok_or_else(Error::stale)));
         }
         Ok(())
