@@ -29,15 +29,16 @@ POST = Request("streams/usage/events", event("{id}", NOW, "customer-{key}", TOKE
 
 PGBENCH_KEY = f"\\set key random(0, {CUSTOMERS - 1})\n\\set id random(1, 4000000000000000000)\n"
 PGBENCH_TOTAL = TOTAL_SQL.replace("$1", "'customer-' || :key;\n")
-INSERT = f"""INSERT INTO usage (source, id, time, type, subject, model, tokens)
-  VALUES ('gateway-0', :id, '{NOW}', 'prompt', 'customer-' || :key, 'small', {TOKENS}) ON CONFLICT DO NOTHING"""
+INSERT = f"""INSERT INTO usage (source, id, time, type, subject, model, tokens, price)
+  VALUES ('gateway-0', :id, '{NOW}', 'prompt', 'customer-' || :key, 'small', {TOKENS}, 0.000002)
+ON CONFLICT DO NOTHING"""
 POSTGRES_POST = f"""WITH new AS ({INSERT} RETURNING *)
 INSERT INTO hourly SELECT subject, date_trunc('hour', time), model, tokens, 1 FROM new
 ON CONFLICT (subject, hour, model) DO UPDATE SET tokens = hourly.tokens + excluded.tokens, calls = hourly.calls + 1;
 """
 POSTGRES_TABLES = f"""
 CREATE TABLE usage (source text, id text, time timestamp, type text, subject text, model text, tokens bigint,
-  PRIMARY KEY (source, id));
+  price numeric, PRIMARY KEY (source, id));
 CREATE TABLE hourly (subject text, hour timestamp, model text, tokens bigint, calls bigint,
   PRIMARY KEY (subject, hour, model));
 INSERT INTO usage SELECT 'gateway-0', gen_random_uuid(), timestamp '{NOW}' - day * interval '1 day', 'prompt',

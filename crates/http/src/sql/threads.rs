@@ -42,8 +42,7 @@ impl Threads {
             builder
         };
         let cores = available_parallelism().map_or(1, NonZero::get);
-        // The other cores are for the node's own work.
-        let connections = runtime("http", cores.div_ceil(2)).enable_all().build()?;
+        let connections = runtime("http", cores).enable_all().build()?;
         let statements = runtime("statement", 1).enable_time().build()?;
         let scheduler = Scheduler::new(statements.handle().clone(), cores);
         Ok(Self { connections, _statements: statements, scheduler })
