@@ -1,4 +1,4 @@
-"""A gateway checks a customer's total, and then posts the event. These are its data and its requests, for each server."""
+"""A gateway checks a customer's total, and then posts the event. Its data and requests, for each server."""
 
 import json
 from dataclasses import replace
@@ -75,6 +75,15 @@ def check_then_post(meter: Meter, runs: int, seconds: int) -> None:
     def over_http(clients: int) -> float:
         return send(meter, replace(TOTAL, then=POST), clients, seconds).per_second / 2
 
+    def through_port(clients: int) -> float:
+        """The rate is 0 if the node refuses so many changes of one name at a time."""
+        try:
+            return port_of(meter).per_second(f"{PGBENCH_KEY}{PGBENCH_TOTAL}{INSERT};", clients, seconds)
+        except SystemExit as error:
+            if "too many long statements" not in str(error):
+                raise
+            return 0
+
     fill(meter)
     print_table("clients", "HTTP", "the port", "PostgreSQL", "Redis", "HTTP ÷ PostgreSQL", "the port ÷ PostgreSQL")
     with start_postgres() as postgres, start_redis() as redis:
@@ -84,11 +93,11 @@ def check_then_post(meter: Meter, runs: int, seconds: int) -> None:
             http, port, theirs, in_redis = in_turns(
                 runs,
                 partial(over_http, clients),
-                partial(port_of(meter).per_second, f"{PGBENCH_KEY}{PGBENCH_TOTAL}{INSERT};", clients, seconds),
+                partial(through_port, clients),
                 partial(postgres.per_second, PGBENCH_KEY + PGBENCH_TOTAL + POSTGRES_POST, clients, seconds),
                 partial(redis.per_second, REDIS_LOOP, clients, seconds),
             )
-            rates = " | ".join(f"{rate:,.0f}" for rate in [http, port, theirs, in_redis])
+            rates = " | ".join(f"{rate:,.0f}" if rate else "refused" for rate in [http, port, theirs, in_redis])
             print(f"| {clients} | {rates} | {http / theirs:.2f} | {port / theirs:.2f} |", flush=True)
         check("Redis has counted", int(redis.call("DBSIZE")) > CUSTOMERS, True)
     check_counts(meter)

@@ -48,7 +48,9 @@ class Postgres:
         """The rate of a script, or else of pgbench's own."""
         options = ["-n", "-M", "prepared", "-c", clients, "-T", seconds, "--max-tries", 0]
         report = run("pgbench", *options, *(["-f", "-"] if script else []), self.url, text=script or "")
-        return float(re.findall(r"tps = ([\d.]+)", report)[0])
+        if (rate := re.search(r"tps = ([\d.]+)", report)) is None:
+            raise SystemExit(f"{clients} clients have only logged in within {seconds} s: raise --seconds")
+        return float(rate[1])
 
 
 def port_of(meter: Meter) -> Postgres:

@@ -165,7 +165,7 @@ fn look_ups_that_wait_together_take_one_request_to_each_host() {
 
 #[test]
 fn gateways_get_their_own_totals_under_faults() {
-    for seed in 0..std::env::var("SEEDS").map_or(3, |seeds| seeds.parse().unwrap()) {
+    for seed in 0..3 {
         assert_eq!(gateways_under_faults(seed), Ok(()), "seed {seed}");
     }
 }
