@@ -1,8 +1,10 @@
 //! The block cache of a host: what searches have learned of its segments. With it, a look-up reads and decompresses nothing.
 //!
 //! It has the first keys of each segment's blocks, which would make the manifest grow with the view, and the open blocks in which
-//! keys were searched. An address has one content, so no entry is ever out of date.
+//! keys were searched. An address has one content, so no entry is ever out of date. Those of segments that are gone leave when
+//! they have not been used for a while.
 
+use std::cell::Cell;
 use std::fmt;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,12 +35,18 @@ enum Cached {
     Block(Arc<OpenBlock>),
 }
 
+struct Entry {
+    cached: Cached,
+    /// Whether it was used since the unused ones were last dropped.
+    is_used: Cell<bool>,
+}
+
 #[derive(Clone)]
 struct ByBytes;
 
-impl Weighter<Key, Cached> for ByBytes {
-    fn weight(&self, _: &Key, cached: &Cached) -> u64 {
-        let bytes = match cached {
+impl Weighter<Key, Entry> for ByBytes {
+    fn weight(&self, _: &Key, entry: &Entry) -> u64 {
+        let bytes = match &entry.cached {
             Cached::Firsts(keys) => keys.iter().map(|key| size_of_val(key) + key.len()).sum(),
             Cached::Block(block) => block.bytes(),
         };
@@ -47,7 +55,7 @@ impl Weighter<Key, Cached> for ByBytes {
 }
 
 /// Its hashes have no random seed, so that a simulation can be repeated.
-type Entries = Cache<Key, Cached, ByBytes, BuildHasherDefault<DefaultHasher>>;
+type Entries = Cache<Key, Entry, ByBytes, BuildHasherDefault<DefaultHasher>>;
 
 /// The cache of a node, as the segments of one stream see it. Clones share the entries.
 #[derive(Clone)]
@@ -76,10 +84,15 @@ impl BlockCache {
         self.entries().retain(|(owner, ..), _| owner.is_none_or(|(other, _)| other != job));
     }
 
+    /// Drops the entries that were not used since the last call.
+    pub fn drop_unused(&self) {
+        self.entries().retain(|_, entry| entry.is_used.take());
+    }
+
     /// The first key of each block of a segment.
     pub(crate) fn firsts(&self, place: Place) -> Option<Arc<[Bytes]>> {
-        match self.entries().get(&(self.owner, place, None))? {
-            Cached::Firsts(keys) => Some(Arc::clone(keys)),
+        match self.get(place, None)? {
+            Cached::Firsts(keys) => Some(keys),
             Cached::Block(_) => None,
         }
     }
@@ -87,18 +100,30 @@ impl BlockCache {
     /// It keeps copies, since the keys may be slices of their segment.
     pub(crate) fn keep_firsts(&self, place: Place, keys: &[Bytes]) {
         let copies = keys.iter().map(|key| Bytes::copy_from_slice(key)).collect();
-        self.entries().insert((self.owner, place, None), Cached::Firsts(copies));
+        self.keep(place, None, Cached::Firsts(copies));
     }
 
     pub(crate) fn block(&self, place: Place, number: usize) -> Option<Arc<OpenBlock>> {
-        match self.entries().get(&(self.owner, place, Some(number)))? {
-            Cached::Block(block) => Some(Arc::clone(block)),
+        match self.get(place, Some(number))? {
+            Cached::Block(block) => Some(block),
             Cached::Firsts(_) => None,
         }
     }
 
     pub(crate) fn keep_block(&self, place: Place, number: usize, block: Arc<OpenBlock>) {
-        self.entries().insert((self.owner, place, Some(number)), Cached::Block(block));
+        self.keep(place, Some(number), Cached::Block(block));
+    }
+
+    fn get(&self, place: Place, block: Option<usize>) -> Option<Cached> {
+        let entries = self.entries();
+        let entry = entries.get(&(self.owner, place, block))?;
+        entry.is_used.set(true);
+        Some(entry.cached.clone())
+    }
+
+    fn keep(&self, place: Place, block: Option<usize>, cached: Cached) {
+        self.entries()
+            .insert((self.owner, place, block), Entry { cached, is_used: Cell::new(true) });
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries> {
@@ -128,5 +153,16 @@ mod tests {
         caches[2].keep_firsts(place, &["key".into()]);
         all.forget(JobId(1));
         assert_eq!(have(), [false, false, true]);
+    }
+
+    #[test]
+    fn an_entry_stays_while_it_is_used() {
+        let (cache, places) =
+            (BlockCache::within(1 << 20), [1, 2].map(|name| (Address::Memory(name), Slot(0))));
+        places.iter().for_each(|place| cache.keep_firsts(*place, &["key".into()]));
+        cache.drop_unused();
+        assert!(cache.firsts(places[0]).is_some());
+        cache.drop_unused();
+        assert_eq!(places.map(|place| cache.firsts(place).is_some()), [true, false]);
     }
 }

@@ -72,7 +72,7 @@ fn a_kept_result_answers_at_every_node_and_no_other_query_has_an_id(cluster: Clu
         assert_eq!((&look_up["job"], &look_up["rows"][0][0]), (&Value::Null, &"free".into()));
     }
     let queries = [
-        ("", "SELECT n FROM many WHERE n = 123456", "n\n123456\n"),
+        ("?keep=true", "SELECT n FROM many WHERE n = 123456", "n\n123456\n"),
         ("", "SELECT count(DISTINCT text) AS n FROM many", "n\n300000\n"),
         ("", "SELECT name FROM plans", "name\nfree\n"),
         ("?keep=true", by_key, "name\nfree\n"),

@@ -7,10 +7,11 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::num::NonZero;
+use std::panic::resume_unwind;
 use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
-use std::thread::available_parallelism;
+use std::thread::{self, available_parallelism};
 
 use cortado_engine::lend_stack;
 use cortado_session::inside::STACK_BYTES;
@@ -19,7 +20,13 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use super::scheduler::Scheduler;
 
 /// They last as long as the process, since the timers of a statement would panic without their runtime.
-static THREADS: LazyLock<io::Result<Threads>> = LazyLock::new(Threads::start);
+static THREADS: LazyLock<io::Result<Threads>> = LazyLock::new(|| {
+    // After an error a runtime is dropped, which must not happen within another one.
+    thread::Builder::new()
+        .spawn(Threads::start)?
+        .join()
+        .unwrap_or_else(|panic| resume_unwind(panic))
+});
 
 struct Threads {
     connections: Runtime,
@@ -120,8 +127,6 @@ pub(crate) async fn leave_connection() {
 
 #[cfg(test)]
 mod tests {
-    use std::thread;
-
     use futures_util::FutureExt;
     use tokio::sync::oneshot;
 

@@ -23,6 +23,9 @@ use crate::streams::task::shards::ShardTask;
 /// How long the memory stays after the last word of its coordinator.
 const LEASE: Duration = Duration::from_secs(60);
 
+/// A block stays in the cache for at least this time after its last use.
+const CACHED_FOR: Duration = Duration::from_secs(20);
+
 /// The fold of a parcel, and what it has.
 type ParcelId = (u64, Cargo);
 
@@ -30,6 +33,8 @@ type ParcelId = (u64, Cargo);
 pub(crate) struct Hosting {
     leases: SmallMap<(JobId, NodeId), Lease>,
     cache: BlockCache,
+    /// When its unused blocks are dropped next.
+    drop_at: Duration,
 }
 
 /// What this host keeps for one coordinator of a stream.
@@ -187,7 +192,11 @@ impl Lease {
 
 impl Hosting {
     pub(super) fn new(cache_bytes: usize) -> Self {
-        Self { leases: SmallMap::default(), cache: BlockCache::within(cache_bytes) }
+        Self {
+            leases: SmallMap::default(),
+            cache: BlockCache::within(cache_bytes),
+            drop_at: Duration::ZERO,
+        }
     }
 
     /// What is kept for a coordinator. It stays for longer.
@@ -210,6 +219,10 @@ impl Hosting {
 
     pub(super) fn tick(&mut self, now: Duration) {
         self.leases.retain(|_, lease| now < lease.until);
+        if now >= self.drop_at {
+            self.cache.drop_unused();
+            self.drop_at = now + CACHED_FOR;
+        }
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
