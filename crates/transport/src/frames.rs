@@ -150,15 +150,27 @@ impl FrameReader {
 }
 
 /// Writes frames to a stream. A cancelled write may leave half a frame in the stream: then drop the
-/// writer.
+/// writer. That resets the stream, so the other side takes it for lost, and not for malformed.
 #[derive(Debug)]
-pub struct FrameWriter(SendStream);
+pub struct FrameWriter {
+    stream: SendStream,
+    is_within_frame: bool,
+}
+
+impl Drop for FrameWriter {
+    fn drop(&mut self) {
+        if self.is_within_frame {
+            // Fails only if the stream is already closed.
+            let _ = self.stream.reset(0_u32.into());
+        }
+    }
+}
 
 impl FrameWriter {
     /// Writes to this stream.
     #[must_use]
     pub fn new(stream: SendStream) -> Self {
-        Self(stream)
+        Self { stream, is_within_frame: false }
     }
 
     /// Writes an encoded frame ([`cortado_protocol::frame::encode`]); waits while the other side
@@ -167,7 +179,7 @@ impl FrameWriter {
     /// # Errors
     /// If the stream is lost.
     pub async fn write(&mut self, frame: Bytes) -> Result<(), WriteError> {
-        Ok(self.0.write_chunk(frame).await?)
+        self.write_many(&mut [frame]).await
     }
 
     /// Writes several frames at once, which saves packets.
@@ -175,24 +187,27 @@ impl FrameWriter {
     /// # Errors
     /// If the stream is lost.
     pub async fn write_many(&mut self, frames: &mut [Bytes]) -> Result<(), WriteError> {
-        Ok(self.0.write_all_chunks(frames).await?)
+        self.is_within_frame = true;
+        self.stream.write_all_chunks(frames).await?;
+        self.is_within_frame = false;
+        Ok(())
     }
 
     /// Ends the stream: nothing more will be written.
     pub fn finish(&mut self) {
         // Fails only if the stream is already closed.
-        let _ = self.0.finish();
+        let _ = self.stream.finish();
     }
 
     /// Waits until the other side has received everything, or has stopped reading.
     pub async fn delivered(&mut self) {
-        let _ = self.0.stopped().await;
+        let _ = self.stream.stopped().await;
     }
 
     /// Resolves when the other side stops reading or is gone. After [`FrameWriter::finish`] it also
     /// resolves when everything has arrived.
     pub fn unwanted(&self) -> impl Future<Output = ()> + Send + Sync + 'static {
-        let stopped = self.0.stopped();
+        let stopped = self.stream.stopped();
         async move {
             let _ = stopped.await;
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cortado_dataset::Depth;
 use cortado_engine::sql::{SqlState, Statement};
 use cortado_protocol::JobId;
+use cortado_protocol::catalog::Fate;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::frame::Channel;
 use cortado_protocol::job::{JobSpec, JobStatus};
@@ -27,7 +28,7 @@ use crate::listener::{Event, Listener};
 use crate::losses;
 use crate::messages::{Call, Kept, Outcome, Preferences, Request, Standing, ToClient, ToNode};
 use crate::port::Port;
-use crate::remote::catalog::unknown_outcome;
+use crate::remote::catalog::{fate, unknown_outcome};
 use crate::results::answer::Answer;
 use crate::results::csv::Csv;
 use crate::script::Script;
@@ -365,7 +366,7 @@ impl Connection {
                     match done.await {
                         Ok(_) => request = Request::Resume(spec.job),
                         // The job has stored nothing, and the next session reads the files again.
-                        Err(error) if error.code() == SqlState::WRONG_GUESS => {
+                        Err(error) if self.is_void(spec.job, &error).await => {
                             self.files.job = None;
                             self.pending = Some(Pending { commits, ..Pending::default() });
                         }
@@ -385,6 +386,14 @@ impl Connection {
             tokio::time::sleep(PAUSE).await;
             moves = true;
         }
+    }
+
+    /// Whether a job has failed because its types were guessed wrongly, or its table was replaced or rewritten meanwhile.
+    async fn is_void(&self, job: JobId, error: &Error) -> bool {
+        let may_be_overtaken =
+            job.is_load() && matches!(error, Error::Ended(_) | Error::NotFound(_));
+        error.code() == SqlState::WRONG_GUESS
+            || may_be_overtaken && matches!(fate(&*self.nodes, job).await, Ok(Fate::Overtaken))
     }
 
     /// Ends the session, and with it all that it has.

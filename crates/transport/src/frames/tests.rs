@@ -83,6 +83,21 @@ async fn a_stream_that_ends_within_a_frame_is_an_error() {
 }
 
 #[tokio::test]
+async fn a_stream_whose_write_is_given_up_is_lost_and_not_malformed() {
+    let (send, recv, _keep) = stream().await;
+    let (mut writer, mut reader) = (FrameWriter::new(send), FrameReader::new(recv, 128 << 20));
+    reader.next().await.unwrap();
+    tokio::select! {
+        biased;
+        _ = writer.write(encode(&7u8, &vec![9; 100 << 20])) => panic!("no window is so large"),
+        () = std::future::ready(()) => {}
+    }
+    drop(writer);
+    let error = reader.next().await.unwrap_err();
+    assert!(matches!(error, ReadError::Lost(_)), "{error}");
+}
+
+#[tokio::test]
 async fn a_cancelled_read_loses_nothing() {
     let (mut send, recv, _keep) = stream().await;
     let mut reader = FrameReader::new(recv, 1 << 20);
