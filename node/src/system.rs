@@ -5,4 +5,3 @@ pub(crate) mod clock;
 pub(crate) mod confinement;
 pub(crate) mod machine;
 pub(crate) mod priority;
-pub(crate) mod runtime;

@@ -145,12 +145,16 @@ fn a_log_that_can_not_be_written_stops_no_node() {
 fn a_node_that_gets_no_more_threads_says_which_limits_to_raise() {
     let mut cluster = Cluster::up(1);
     cluster.local("down").run().ok();
-    // Enough for the runtime, and not for the node.
-    if cluster.limit(Limit::Tasks(5)) {
+    let advice = "the system allows no more threads or processes: raise the limit";
+    // Each limit stops the start at another thread.
+    for tasks in 3..=9 {
+        let before = cluster.log("node-1").len();
+        if !cluster.limit(Limit::Tasks(tasks)) {
+            return;
+        }
         assert_ne!(cluster.local("start").args(&["node-1"]).run().code, Some(0));
-        cluster.await_line(
-            "node-1",
-            "the system allows no more threads or processes: raise the limit",
-        );
+        wait_for(&format!("the advice at {tasks} threads"), 30, || {
+            cluster.log("node-1")[before..].contains(advice).then_some(())
+        });
     }
 }

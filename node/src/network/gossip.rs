@@ -16,13 +16,13 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use cortado_http::SideRuntime;
 use cortado_membership::{Identity, Lead, Membership, Trouble, View};
 use cortado_protocol::NodeId;
 use cortado_protocol::health::Illness;
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::system::runtime::SideRuntime;
 use driver::{Driver, News};
 use types::Command;
 pub(crate) use types::{GossipConfig, GossipError, Memory, Refused};

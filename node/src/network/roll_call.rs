@@ -9,14 +9,13 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use cortado_http::SideRuntime;
 use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::{NodeId, frame};
 use cortado_transport::{Endpoint, FrameWriter, Identity, Kind, NodeTls, peer_identity};
 use tokio::runtime::Builder;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
-
-use crate::system::runtime::SideRuntime;
 
 /// Pause between two calls of a member.
 const CALL_EVERY: Duration = Duration::from_millis(100);

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use cortado_http::SideRuntime;
 use cortado_session::lock;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
@@ -21,7 +22,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use crate::storage::disk::NodeState;
-use crate::system::runtime::SideRuntime;
 
 /// The socket's name in the data folder.
 const SOCKET: &str = "health.sock";

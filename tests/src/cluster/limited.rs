@@ -31,6 +31,7 @@ impl Cluster {
     /// groups; if not, standard error says that the test is skipped.
     pub fn limit(&mut self, limit: Limit) -> bool {
         let names: Vec<_> = self.nodes().iter().map(|node| node.name().to_string()).collect();
+        self.groups = None;
         let groups = match Groups::new(limit, &names) {
             Ok(groups) => groups,
             Err(why) => {

@@ -7,31 +7,25 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::num::NonZero;
-use std::panic::resume_unwind;
 use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
-use std::thread::{self, available_parallelism};
+use std::thread::available_parallelism;
 
 use cortado_engine::lend_stack;
 use cortado_session::inside::STACK_BYTES;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, Handle};
 
 use super::scheduler::Scheduler;
+use crate::SideRuntime;
 
 /// They last as long as the process, since the timers of a statement would panic without their runtime.
-static THREADS: LazyLock<io::Result<Threads>> = LazyLock::new(|| {
-    // After an error a runtime is dropped, which must not happen within another one.
-    thread::Builder::new()
-        .spawn(Threads::start)?
-        .join()
-        .unwrap_or_else(|panic| resume_unwind(panic))
-});
+static THREADS: LazyLock<io::Result<Threads>> = LazyLock::new(Threads::start);
 
 struct Threads {
-    connections: Runtime,
+    connections: SideRuntime,
     /// It has the timers and the tasks that statements begin on their own threads.
-    _statements: Runtime,
+    _statements: SideRuntime,
     scheduler: Arc<Scheduler>,
 }
 
@@ -49,8 +43,8 @@ impl Threads {
             builder
         };
         let cores = available_parallelism().map_or(1, NonZero::get);
-        let connections = runtime("http", cores).enable_all().build()?;
-        let statements = runtime("statement", 1).enable_time().build()?;
+        let connections = SideRuntime::new(&mut runtime("http", cores))?;
+        let statements = SideRuntime::new(&mut runtime("statement", 1))?;
         let scheduler = Scheduler::new(statements.handle().clone(), cores);
         Ok(Self { connections, _statements: statements, scheduler })
     }
@@ -127,6 +121,8 @@ pub(crate) async fn leave_connection() {
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use futures_util::FutureExt;
     use tokio::sync::oneshot;
 
