@@ -2,7 +2,7 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::Transaction;
-use cortado_protocol::catalog::{Commit, Lease, Name, Note};
+use cortado_protocol::catalog::{Commit, InlineBlocks, Lease, Name, Note};
 use cortado_protocol::outbox::Fence;
 use cortado_protocol::topology::MemberMap;
 use serde::{Deserialize, Serialize};
@@ -87,6 +87,29 @@ pub enum Change {
     },
     /// Records a change that no commit has made.
     Note(Box<Note>),
+    /// Like [`Change::Transact`], with blocks that no log has yet.
+    TransactInline {
+        /// Its changes.
+        transaction: Box<Transaction>,
+        /// The only owner whose objects it may change; `None` for an admin.
+        client: Option<String>,
+        /// The only blocks of some of the parts that it adds.
+        blocks: InlineBlocks,
+    },
+    /// The inline blocks of these parts are in W logs.
+    WrittenBack(Vec<JobId>),
+}
+
+impl Change {
+    /// The transaction that it ends, unless that is of the kind which knows no streams.
+    pub(crate) fn transaction(&self) -> Option<&Transaction> {
+        match self {
+            Self::Transact { transaction, .. } | Self::TransactInline { transaction, .. } => {
+                Some(transaction)
+            }
+            _ => None,
+        }
+    }
 }
 
 /// Why a change has no effect.

@@ -1,8 +1,8 @@
 //! The file of a replica keeps its bytes (`tests/golden`).
 
 use cortado_protocol::catalog::{
-    Access, Commit, Counters, Edit, Fate, Heading, Keys, Lease, Name, NameId, NameState, Note,
-    ObjectKind, StreamEdit, Stripes, Transaction, Verdict,
+    Access, Commit, Counters, Edit, Fate, Heading, InlineBlock, Keys, Lease, Name, NameId,
+    NameState, Note, ObjectKind, StreamEdit, Stripes, Transaction, Verdict,
 };
 use cortado_protocol::outbox::{self, Fence, StoredEvents};
 use cortado_protocol::part::{Part, PartId, PartKind};
@@ -244,6 +244,23 @@ fn outboxes(golden: &mut Golden) {
     golden.value("StreamOutbox", &recovered);
 }
 
+fn inline_blocks(golden: &mut Golden) {
+    let id = PartId { kind: PartKind::Writer, random: 5, ..PartId::default() };
+    let part = Part { id: id.with(PartKind::Rows), slots: 4, blocks: 1, ..Part::default() };
+    let (name, owner, kind) = ("t".to_owned(), "ci".to_owned(), ObjectKind::Table);
+    let heading = Some(Heading { name, owner, kind, definition: "{}".to_owned() });
+    let edit =
+        Edit { object: id.job(), creates: true, heading, added: vec![part], ..Edit::default() };
+    let transaction = Box::new(Commit { edits: vec![edit], ..Commit::default() }.into());
+    let blocks = [(part.id, InlineBlock { slots: 4, bytes: "block".into() })].into();
+    let commit = Change::TransactInline { transaction, client: Some("ci".into()), blocks };
+    let mut state = State::default();
+    state.apply(&commit);
+    assert_eq!(state.inline()[&part.id].bytes, "block");
+    golden.value("State with inline blocks", &state);
+    golden.value("Change of inline blocks", &vec![commit, Change::WrittenBack(vec![part.id])]);
+}
+
 fn entries() -> Vec<Entry> {
     changes()
         .into_iter()
@@ -278,6 +295,7 @@ fn the_file_keeps_its_bytes() {
     golden.value("record", &record);
     details(&mut golden);
     outboxes(&mut golden);
+    inline_blocks(&mut golden);
     golden.check();
 }
 

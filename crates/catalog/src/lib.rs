@@ -3,11 +3,11 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `state`, `entry`, `change` | the objects, their parts and loads, the names of streams, and the changes to them |
+//! | `state`, `entry`, `change` | the objects, their parts and loads, the blocks of small commits, the names of streams, and the changes to them |
 //! | `outbox`, `writes` | the commits that wait for a stream; the keys that commits have written |
 //! | `leases` | the versions that are still in use |
 //! | `adoption` | the first state, from the loads and streams of a released cluster |
-//! | `replica` | one node's inputs and outputs |
+//! | `replica` | one node's inputs and outputs; quorum reads of outboxes |
 //! | `requests` | the reads and changes that wait at this node |
 //! | `journal`, `storage` | the file, and the messages that wait for it |
 //! | `founding`, `verdict` | how an epoch begins, and when it may |
@@ -55,6 +55,7 @@ pub use journal::Journal;
 pub use leases::Leases;
 pub use message::Lag;
 pub use outbox::{Pending, StreamOutbox};
+pub use replica::witness::{Commits, Undecided, Witness};
 pub use replica::{Output, Replica};
 pub use state::{Phase, State};
 pub use view::View;

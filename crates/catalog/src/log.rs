@@ -165,6 +165,14 @@ impl Log {
         [self.applied.config.clone()].into_iter().chain(later).collect()
     }
 
+    /// The last change that is not applied, of those with some property.
+    pub(crate) fn last_unapplied(&self, counts: impl Fn(&Change) -> bool) -> Option<Position> {
+        let index =
+            self.unapplied().rfind(|at| self.is_change(*at) && counts(&self.changes[at].0))?;
+        let term = self.raft.log().entries().get_term(LogIndex::new(index))?.get();
+        Some(Position { term, index })
+    }
+
     /// Whether a leader may append further changes.
     pub(crate) fn has_room(&self) -> bool {
         self.unapplied().map(|index| self.bytes_at(index)).sum::<usize>() < BACKLOG_BYTES
@@ -337,7 +345,7 @@ impl Log {
         self.terms.at(index).map_or(term > self.applied.position.term, |own| own != term)
     }
 
-    fn unapplied(&self) -> impl Iterator<Item = u64> {
+    fn unapplied(&self) -> impl DoubleEndedIterator<Item = u64> {
         self.applied.position.index + 1..=self.last().index
     }
 

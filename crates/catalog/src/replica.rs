@@ -2,6 +2,7 @@
 
 mod epochs;
 mod status;
+pub(crate) mod witness;
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -9,6 +9,7 @@
 //! - No table lists a pending load among what queries read.
 
 mod encoding;
+mod inline;
 mod invariants;
 mod loads;
 mod names;
@@ -23,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Fate, Lease, NameId, NameState, NotePage, Object, ObjectKind, RIGHTS, Verdict,
+    Fate, InlineBlocks, Lease, NameId, NameState, NotePage, Object, ObjectKind, RIGHTS, Verdict,
 };
 use cortado_protocol::part::PartId;
 use cortado_protocol::topology::MemberMap;
@@ -47,7 +48,7 @@ const LIST_BYTES: usize = 128 << 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct State {
-    /// `encoding` writes this field and the next five.
+    /// `encoding` writes this field and the next six.
     #[serde(skip)]
     version: u64,
     #[serde(skip)]
@@ -60,6 +61,8 @@ pub struct State {
     reservations: Reservations,
     #[serde(skip)]
     notes: Notes,
+    #[serde(skip)]
+    inline: InlineBlocks,
     objects: Entries,
     names: BTreeMap<NameId, NameEntry>,
     /// The last version that has created, renamed, redefined or dropped an object.
@@ -148,10 +151,9 @@ impl State {
 
     /// The parts of all tables, snapshots and outboxes.
     pub fn parts(&self) -> impl Iterator<Item = JobId> {
-        let pending = self.outboxes.values().flat_map(|outbox| &outbox.pending);
         let of_objects =
             self.objects.values().flat_map(|entry| &entry.content.parts).map(|part| part.id);
-        of_objects.chain(pending.map(|pending| pending.events.part))
+        of_objects.chain(self.pending_parts())
     }
 
     /// Parts of versions before this one may be unlisted only because a recovery has lost their commits.
@@ -253,7 +255,10 @@ impl State {
             Change::Collected(load) => !self.garbage.contains(load),
             Change::Expire(load) => !matches!(self.phase(*load), Some(Phase::Retired { .. })),
             Change::Transaction { commit, .. } => self.verdict(commit).is_some(),
-            Change::Transact { transaction, .. } => self.verdict(&transaction.commit).is_some(),
+            Change::Transact { transaction, .. } | Change::TransactInline { transaction, .. } => {
+                self.verdict(&transaction.commit).is_some()
+            }
+            Change::WrittenBack(parts) => !parts.iter().any(|part| self.inline.contains_key(part)),
             Change::Fence(stream, fence) => self.has_fence(*stream, **fence),
             Change::Skip { stream, part } => self.has_skipped(*stream, *part),
             Change::Hold(lease) => lease.version > self.version,
@@ -288,13 +293,18 @@ impl State {
             }
             Change::Collected(load) => _ = self.garbage.remove(load),
             Change::Transaction { commit, client } => {
-                self.decide(&(**commit).clone().into(), client.as_deref(), None);
+                let transaction = (**commit).clone().into();
+                self.decide(&transaction, &InlineBlocks::new(), client.as_deref(), None);
                 self.forget_oldest_verdict();
             }
             Change::Transact { transaction, client } => {
-                let sharer = client.as_deref().or(transaction.sharer.as_deref());
-                self.decide(transaction, client.as_deref(), sharer);
-                self.forget_unleased_verdicts();
+                self.transact(transaction, &InlineBlocks::new(), client.as_deref())
+            }
+            Change::TransactInline { transaction, client, blocks } => {
+                self.transact(transaction, blocks, client.as_deref())
+            }
+            Change::WrittenBack(parts) => {
+                parts.iter().for_each(|part| _ = self.inline.remove(part))
             }
             Change::Fence(stream, fence) => self.raise(*stream, **fence),
             Change::Skip { stream, part } => self.skip(*stream, *part),

@@ -8,6 +8,9 @@
 //! needed. A batch that it lacked then was here then. It is still here if the answer names the current *era*: a time in which
 //! this node has handed nothing off, and the members have stayed the same.
 //!
+//! A small commit is acknowledged before its batch is stored. So the answers are also a quorum read of the catalog
+//! ([`Evidence`]), and a query waits for the commits that they name.
+//!
 //! The silent members of one zone count as one. If a missing batch holds queries up for 2 s, its publisher is sealed,
 //! and the batches behind the gap count.
 //!
@@ -18,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
+use cortado_core::coordinator::{Commits, Evidence, Testimony, Undecided};
 use cortado_core::coordinator::{Facts, HandoffMark, Held, Origin, Outbox};
 use cortado_core::{Checked, PlantedBug};
 use cortado_protocol::client::ClientError;
@@ -31,6 +35,10 @@ use cortado_stream::Cut;
 pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
 /// Time for which queries wait for a missing batch before its publisher is sealed.
 const GAP_PATIENCE: Duration = Duration::from_secs(2);
+/// A round whose answers lack voters begins again, since the voters may have been changing: soon if all members that can be
+/// reached have answered, and otherwise later.
+const VOTERS_AGAIN: Duration = Duration::from_millis(100);
+const VOTERS_WITHIN: Duration = Duration::from_secs(1);
 /// How often the members are asked at most.
 const ROUNDS: u8 = 2;
 /// Most queries that wait.
@@ -69,6 +77,11 @@ impl Kind {
         }
     }
 
+    /// Whether it has to include all acknowledged commits, and does not know where these end.
+    fn awaits_commits(&self) -> bool {
+        !matches!(self, Self::Coverage(..)) && self.end().is_none()
+    }
+
     /// The place of the outbox that it waits for, whatever the members hold behind it.
     fn end(&self) -> Option<Position> {
         match self {
@@ -89,6 +102,8 @@ pub(super) struct Query {
     is_in_round: bool,
     /// What it has to include, as far as the members have answered.
     pub(super) held: Held,
+    /// The last commit that it has to include if that takes effect.
+    undecided: Option<Undecided>,
     pub(super) attempt: Option<Attempt>,
 }
 
@@ -113,7 +128,7 @@ pub(super) struct Queries {
     gaps: BTreeMap<Edge, (u64, Duration)>,
     era: Option<Era>,
     /// What the request that comes next has to include.
-    ahead: Option<(Origin, Held)>,
+    ahead: Option<(Origin, Held, Commits)>,
 }
 
 /// An era, with this node's mark and the members at its start.
@@ -139,7 +154,7 @@ fn may_answer_ahead(facts: &Facts, member: NodeId) -> bool {
     facts.are_read_quorum(&[facts.config.node, member].into())
 }
 
-/// The end of a stream's committed outbox. No member may have a batch of a commit whose session has died.
+/// The end of a stream's outbox, as far as this node has applied the catalog.
 fn committed_end(facts: &Facts, job: JobId) -> Option<Position> {
     facts.applied_catalog()?.outbox(job)?.status.end
 }
@@ -153,9 +168,19 @@ struct Round {
     answered: BTreeSet<NodeId>,
     /// Those that have answered with that mark.
     steady: BTreeSet<NodeId>,
+    evidence: Evidence,
+    /// Since when its answers are a read quorum with too few voters of the catalog.
+    lacks_voters: Option<Duration>,
 }
 
 impl Round {
+    fn is_in_vain(&self, facts: &Facts) -> bool {
+        self.lacks_voters.is_some_and(|since| {
+            let has_all = facts.members.reachable.iter().all(|node| self.answered.contains(node));
+            facts.now >= since + if has_all { VOTERS_AGAIN } else { VOTERS_WITHIN }
+        })
+    }
+
     /// Whether its answers have all that was acknowledged before it. A member that leaves hands off without an answer.
     fn is_proof(&self, facts: &Facts) -> bool {
         facts.are_read_quorum(&self.steady) && facts.roster.all().eq(self.members.keys().copied())
@@ -165,7 +190,14 @@ impl Round {
 impl Query {
     /// What it has to include, once that is known.
     pub(super) fn needs(&self) -> Option<&Held> {
-        (self.rounds >= ROUNDS).then_some(&self.held)
+        (self.rounds >= ROUNDS && self.undecided.is_none()).then_some(&self.held)
+    }
+
+    fn include_commits(&mut self, Commits { end, undecided }: Commits) {
+        if self.scope.kind.awaits_commits() {
+            end.inspect(|end| self.held.ends.include(end.edge, end.number));
+            self.undecided = self.undecided.max(undecided);
+        }
     }
 
     fn include(&mut self, held: &Held) {
@@ -181,7 +213,7 @@ impl Query {
 
 impl Queries {
     pub(super) fn check_invariants(&self) -> Checked {
-        let is_asked_again = |query: &Query| query.is_in_round && query.needs().is_some();
+        let is_asked_again = |query: &Query| query.is_in_round && query.rounds >= ROUNDS;
         (!self.all.iter().any(is_asked_again)).ok_or("a query behind the barrier is in a round")?;
         self.passed.iter().all(|query| query.needs().is_some()).ok_or("a query skips the barrier")
     }
@@ -196,16 +228,19 @@ impl Queries {
         facts: &Facts,
         (origin, job): (Origin, JobId),
         era: u64,
-        mut held: Held,
+        answer: &Testimony,
     ) {
+        self.ahead = None;
         let lasts = self.era.as_ref().is_some_and(|own| own.id == era && own.lasts(facts));
-        self.ahead = (lasts && may_answer_ahead(facts, origin.0)).then(|| {
-            let here = Held::here(facts, job);
-            held.ends.join(&here.ends);
-            held.retired_ms = held.retired_ms.max(here.retired_ms);
-            committed_end(facts, job).inspect(|end| held.ends.include(end.edge, end.number));
-            (origin, held)
-        });
+        if lasts && may_answer_ahead(facts, origin.0) {
+            let (here, mut evidence) = (Testimony::here(facts, job), Evidence::default());
+            evidence.add(facts, facts.config.node, &here);
+            evidence.add(facts, origin.0, answer);
+            let mut held = here.held;
+            held.ends.join(&answer.held.ends);
+            held.retired_ms = held.retired_ms.max(answer.held.retired_ms);
+            self.ahead = evidence.commits(facts).map(|commits| (origin, held, commits));
+        }
     }
 
     /// Adds a query, if there is room.
@@ -216,19 +251,23 @@ impl Queries {
         id: u64,
         scope: Scope,
     ) -> Option<&Query> {
-        let ahead = self.ahead.take().filter(|(of, _)| *of == origin).map(|(_, held)| held);
+        let ahead = self.ahead.take().filter(|(of, ..)| *of == origin);
         if self.all.len() >= QUERIES {
             return None;
         }
         let earlier = self.passed.iter().position(|query| query.id == id);
-        let known = earlier.and_then(|at| Some(self.passed.remove(at)?.held)).or(ahead);
+        let kept = earlier.and_then(|at| Some((self.passed.remove(at)?.held, Commits::default())));
+        let known = kept.or(ahead.map(|(_, held, commits)| (held, commits)));
         let has_passed = known.is_some() || facts.config.planted == Some(PlantedBug::SkipBarrier);
-        let (rounds, since, held) =
-            (if has_passed { ROUNDS } else { 0 }, facts.now, Held::default());
+        let (rounds, since) = (if has_passed { ROUNDS } else { 0 }, facts.now);
+        let (is_in_round, held, undecided, attempt) = Default::default();
         let query =
-            Query { origin, id, scope, since, rounds, is_in_round: false, held, attempt: None };
+            Query { origin, id, scope, since, rounds, is_in_round, held, undecided, attempt };
         let query = self.all.push_mut(query);
-        known.inspect(|known| query.include(known));
+        if let Some((held, commits)) = known {
+            query.include(&held);
+            query.include_commits(commits);
+        }
         Some(query)
     }
 
@@ -243,10 +282,13 @@ impl Queries {
 
     /// Begins a round if queries need one, and notes which batches beyond those that were `read` they wait for.
     pub(super) fn go_on(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, read: &Cut) {
+        if self.round.is_in_vain(facts) {
+            self.all.iter_mut().for_each(|query| query.is_in_round = false);
+        }
         if !self.all.iter().any(|query| query.is_in_round)
-            && self.all.iter().any(|query| query.needs().is_none())
+            && self.all.iter().any(|query| query.rounds < ROUNDS)
         {
-            self.all.iter_mut().for_each(|query| query.is_in_round = query.needs().is_none());
+            self.all.iter_mut().for_each(|query| query.is_in_round = query.rounds < ROUNDS);
             let members =
                 facts.roster.all().map(|node| (node, self.marks.get(&node).copied())).collect();
             self.round = Round { id: out.fresh_id(), members, ..Round::default() };
@@ -259,8 +301,9 @@ impl Queries {
         }
         self.gaps.retain(|edge, (number, _)| read.of(*edge) == *number);
         let committed = committed_end(facts, job);
-        for Query { held: Held { ends, .. }, scope, rounds, .. } in &mut self.all {
-            if let Some(end) = scope.kind.end().or(committed.filter(|_| *rounds == 0)) {
+        for Query { held: Held { ends, .. }, scope, undecided, .. } in &mut self.all {
+            let decided = undecided.take_if(|entry| facts.has_decided(*entry));
+            if let Some(end) = scope.kind.end().or(decided.and(committed)) {
                 ends.include(end.edge, end.number);
             }
             let counting = |(edge, end): (Edge, u64)| {
@@ -284,31 +327,44 @@ impl Queries {
         self.era = None;
     }
 
-    /// A member answers. Returns whether that ends the round of some queries.
+    /// A member answers. Returns whether that may end the round of some queries.
     pub(super) fn heard(
         &mut self,
         facts: &Facts,
         from: NodeId,
         round: u64,
-        held: &Held,
-        mark: Option<HandoffMark>,
+        answer @ Testimony { held, mark, .. }: &Testimony,
     ) -> bool {
-        self.marks.extend(mark.map(|mark| (from, mark)));
+        self.marks.insert(from, *mark);
         if round != self.round.id || !self.all.iter().any(|query| query.is_in_round) {
             return false;
         }
         self.round.answered.insert(from);
-        if mark.is_some() && self.round.members.get(&from) == Some(&mark) {
+        self.round.evidence.add(facts, from, answer);
+        if self.round.members.get(&from) == Some(&Some(*mark)) {
             self.round.steady.insert(from);
         }
-        let is_enough = facts.are_read_quorum(&self.round.answered);
-        let rounds =
-            if is_enough && self.round.is_proof(facts) { ROUNDS } else { is_enough.into() };
-        for query in self.all.iter_mut().filter(|query| query.is_in_round) {
-            query.include(held);
-            (query.rounds, query.is_in_round) = (query.rounds + rounds, !is_enough);
+        let asking = self.all.iter_mut().filter(|query| query.is_in_round);
+        if !facts.are_read_quorum(&self.round.answered) {
+            asking.for_each(|query| query.include(held));
+            return false;
         }
-        is_enough
+        let commits = self.round.evidence.commits(facts);
+        let rounds = if self.round.is_proof(facts) { ROUNDS } else { 1 };
+        self.round.lacks_voters = commits.is_none().then_some(facts.now);
+        for query in asking {
+            query.include(held);
+            if commits.is_some() || !query.scope.kind.awaits_commits() {
+                query.include_commits(commits.unwrap_or_default());
+                (query.rounds, query.is_in_round) = (query.rounds + rounds, false);
+            }
+        }
+        true
+    }
+
+    /// Whether a query has heard enough members, and too little of the catalog.
+    pub(super) fn lacks_catalog(&self, query: &Query) -> bool {
+        query.undecided.is_some() || query.rounds < ROUNDS && self.round.lacks_voters.is_some()
     }
 
     /// The members that have not answered the last round.
@@ -377,16 +433,17 @@ mod tests {
         (facts, outbox(), queries)
     }
 
+    fn holding(batches: u64) -> Testimony {
+        Testimony { held: Held { ends: cut(batches), retired_ms: None }, ..Testimony::default() }
+    }
+
+    /// Each answer has another mark.
     fn answer(facts: &Facts, out: &mut Outbox, queries: &mut Queries, answers: &[(&str, u64)]) {
         queries.go_on(facts, out, JobId(1), &Cut::default());
         for (node, batches) in answers {
-            queries.heard(
-                facts,
-                node.parse().unwrap(),
-                queries.round.id,
-                &Held { ends: cut(*batches), retired_ms: None },
-                None,
-            );
+            let mark = HandoffMark { boot: out.fresh_id(), handoffs: 0 };
+            let answer = Testimony { mark, ..holding(*batches) };
+            queries.heard(facts, node.parse().unwrap(), queries.round.id, &answer);
         }
     }
 
@@ -411,13 +468,8 @@ mod tests {
             queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
             let own = HandoffMark { boot: 1, handoffs: 0 };
             for (node, mark) in [("a", own), ("b", HandoffMark { boot, handoffs })] {
-                queries.heard(
-                    &facts,
-                    node.parse().unwrap(),
-                    queries.round.id,
-                    &Held::default(),
-                    Some(mark),
-                );
+                let answer = Testimony { mark, ..Testimony::default() };
+                queries.heard(&facts, node.parse().unwrap(), queries.round.id, &answer);
             }
             assert_eq!(queries.take(|_| true)[0].needs().is_some(), is_enough);
             queries.add(&facts, (facts.config.node, 1), 7, Scope::default());
@@ -431,12 +483,7 @@ mod tests {
         queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
         let era = queries.era.as_ref().unwrap().id;
         let needs = |queries: &mut Queries, facts: &Facts, (says, asks), era| {
-            queries.heard_ahead(
-                facts,
-                (says, JobId(1)),
-                era,
-                Held { ends: cut(5), retired_ms: None },
-            );
+            queries.heard_ahead(facts, (says, JobId(1)), era, &holding(5));
             let query = queries.add(facts, asks, 8, Scope::default()).unwrap();
             query.needs().map(|held| held.ends.clone())
         };
@@ -449,6 +496,39 @@ mod tests {
         facts.config.boot -= 1;
         queries.count_again();
         assert_eq!(needs(&mut queries, &facts, ((b, 7), (b, 7)), era), None, "a refilled member");
+    }
+
+    #[test]
+    fn only_the_readers_of_a_stream_with_statements_wait_for_the_voters_of_the_catalog() {
+        let (mut facts, mut out, mut queries) = begin();
+        let kind = Kind::Coverage(Edge::publisher("p", 0), 0);
+        queries.add(&facts, (facts.config.node, 2), 8, Scope { kind, ..Scope::default() });
+        for _ in 0..ROUNDS {
+            queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
+            for (node, has_outbox) in [("a", false), ("b", true), ("c", false)] {
+                let answer = Testimony { has_outbox, ..holding(5) };
+                queries.heard(&facts, node.parse().unwrap(), queries.round.id, &answer);
+            }
+            facts.now += VOTERS_AGAIN;
+        }
+        let [reader, publisher] = &queries.take(|_| true)[..] else { panic!("two queries") };
+        assert!(reader.needs().is_none() && queries.lacks_catalog(reader));
+        assert_eq!(publisher.needs().map(|held| &held.ends), Some(&cut(5)));
+    }
+
+    #[test]
+    fn a_round_that_lacks_voters_waits_for_a_slow_member() {
+        let (mut facts, mut out, mut queries) = begin();
+        queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
+        let (first, answer) = (queries.round.id, Testimony { has_outbox: true, ..holding(5) });
+        for node in ["a", "b"] {
+            queries.heard(&facts, node.parse().unwrap(), first, &answer);
+        }
+        for (pause, goes_on) in [(VOTERS_AGAIN, true), (VOTERS_WITHIN, false)] {
+            facts.now += pause;
+            queries.go_on(&facts, &mut out, JobId(1), &Cut::default());
+            assert_eq!(queries.round.id == first, goes_on);
+        }
     }
 
     #[test]

@@ -115,7 +115,7 @@ impl Stream {
             && !self.state.views.live.as_ref().is_some_and(|live| self.overtakes_repair(live))
             && !self.state.is_torn(&self.state.cut())
             && self.retiring.as_ref().is_some_and(|retiring| {
-                retiring.waits_for_views || retiring.waits_for_rows && self.state.has_late()
+                retiring.waits_for_views() || retiring.waits_for_rows && self.state.has_late()
             })
         {
             return None;

@@ -33,6 +33,7 @@ pub(super) fn answer(facts: &Facts, out: &mut Outbox, job: JobId, queries: &mut 
 
 #[cfg(test)]
 mod tests {
+    use cortado_core::coordinator::Testimony;
     use cortado_core::testing::{Out, enrol, facts_of, node, outbox, restore};
     use cortado_protocol::EntryKey;
     use cortado_protocol::peer::PeerMessage;
@@ -56,6 +57,7 @@ mod tests {
             ends: Cut::from_iter([(edge, 2), (Edge::publisher("q", 0), 9)]),
             retired_ms: None,
         };
+        let other = Testimony { held, ..Testimony::default() };
         for _ in 0..2 {
             let mut out = outbox();
             answer(&facts, &mut out, job, &mut queries);
@@ -63,8 +65,8 @@ mod tests {
             let Some(Out::Send(_, PeerMessage::AskHeld { round, .. }, _)) = out.next() else {
                 panic!("the members are not asked")
             };
-            queries.heard(&facts, node("a"), round, &Held::default(), None);
-            queries.heard(&facts, node("b"), round, &held, None);
+            queries.heard(&facts, node("a"), round, &Testimony::default());
+            queries.heard(&facts, node("b"), round, &other);
         }
         for number in 0..2 {
             restore(&mut facts, EntryKey { job, edge, number });

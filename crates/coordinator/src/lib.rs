@@ -303,8 +303,8 @@ impl Streams {
         is_proof: bool,
     ) {
         self.reads.on_incomplete(facts, out, attempt, missing, is_proof);
-        if let Some(read) = self.pages.on_incomplete(facts, out, attempt, missing) {
-            self.read_elsewhere(facts, out, &read, hosts::shards_of(missing));
+        if let Some((read, host)) = self.pages.on_incomplete(facts, out, attempt, missing) {
+            self.read_elsewhere(facts, out, &read, host, hosts::shards_of(missing));
         }
         self.take_checked(facts);
         let Some(stream) = self.all.get_mut(&job) else { return };

@@ -32,12 +32,18 @@ pub(super) enum Wanted {
     LookUps(Vec<AtHost>),
 }
 
+/// The same without the work.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Page { host: NodeId },
+    LookUps,
+}
+
 /// One client's request.
 pub(super) struct Read {
     origin: Origin,
     pub(super) job: JobId,
-    /// The host of its page; `None` if it has look-ups.
-    pub(super) host: Option<NodeId>,
+    kind: Kind,
     /// Its snapshot, unless it reads a baseline.
     pub(super) snapshot: Option<u64>,
     round: SlotRound,
@@ -58,11 +64,11 @@ impl Pages {
         snapshot: Option<u64>,
         wanted: Wanted,
     ) {
-        let (host, round) = match wanted {
-            Wanted::Page(request) => (Some(request.0), SlotRound::at_hosts([request])),
-            Wanted::LookUps(requests) => (None, SlotRound::at_hosts(requests)),
+        let (kind, round) = match wanted {
+            Wanted::Page(at) => (Kind::Page { host: at.0 }, SlotRound::at_hosts([at])),
+            Wanted::LookUps(requests) => (Kind::LookUps, SlotRound::at_hosts(requests)),
         };
-        let mut read = Read { origin, job, host, snapshot, round, since: facts.now };
+        let mut read = Read { origin, job, kind, snapshot, round, since: facts.now };
         read.round.ask(facts, out, job);
         match read.round.asked.keys().next() {
             Some(&attempt) => _ = self.0.insert(attempt, read),
@@ -98,32 +104,36 @@ impl Pages {
         true
     }
 
-    /// A host lacks these entries, or else segments in memory. Returns the read without an answer if another owner may have them.
+    /// A host lacks these entries, or else segments in memory. Returns the read and its host if another owner may have them.
     pub(super) fn on_incomplete(
         &mut self,
         facts: &Facts,
         out: &mut Outbox,
         attempt: u64,
         missing: &[EdgeCoverage],
-    ) -> Option<Read> {
+    ) -> Option<(Read, NodeId)> {
         let read = self.remove(attempt)?;
         let is_gone = |part: &EdgeCoverage| {
             let first = facts.retention.floors(read.job).zip(part.coverage.iter().next());
             part.edge == Edge::JOB
                 || first.is_some_and(|(floors, first)| floors.is_gone(part.edge, first))
         };
-        if read.host.is_none() || missing.is_empty() || missing.iter().any(is_gone) {
-            read.fail(out, true);
-            return None;
+        match read.kind {
+            Kind::Page { host } if !missing.is_empty() && !missing.iter().any(is_gone) => {
+                Some((read, host))
+            }
+            _ => {
+                read.fail(out, true);
+                None
+            }
         }
-        Some(read)
     }
 
     /// The rows can't be computed.
     pub(super) fn on_failed(&mut self, out: &mut Outbox, attempt: u64, why: &str) {
         match self.remove(attempt) {
-            Some(read) if read.host.is_some() => refuse(out, read.origin, ErrorKind::Ended, why),
-            Some(read) => read.answer(out),
+            Some(read @ Read { kind: Kind::LookUps, .. }) => read.answer(out),
+            Some(read) => refuse(out, read.origin, ErrorKind::Ended, why),
             None => {}
         }
     }
@@ -146,12 +156,12 @@ impl Read {
     /// Whether it has look-ups, and waits no longer for a slow host.
     fn is_held_up(&self, now: Duration) -> bool {
         let patience = if self.round.done.is_empty() { ANY_WITHIN } else { OTHERS_WITHIN };
-        self.host.is_none() && now >= self.since + patience
+        self.kind == Kind::LookUps && now >= self.since + patience
     }
 
     /// Passes on what the hosts have sent.
     fn answer(&self, out: &mut Outbox) {
-        if self.host.is_none() {
+        if self.kind == Kind::LookUps {
             let found = self.round.outputs::<FoundPages>().unwrap_or_default().concat();
             let response = ClientResponse::Stream(StreamResponse::View(ViewResponse::LookedUp));
             out.answer(self.origin, response, frame::to_postcard(&found));
@@ -165,7 +175,7 @@ impl Read {
     /// Tells the client to ask again, or to take a new snapshot if the rows of this one are gone. Look-ups that were not
     /// found learn that when they ask for their own pages.
     pub(super) fn fail(&self, out: &mut Outbox, is_gone: bool) {
-        if self.host.is_none() {
+        if self.kind == Kind::LookUps {
             return self.answer(out);
         }
         if is_gone && self.snapshot.is_some() {

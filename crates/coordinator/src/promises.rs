@@ -28,8 +28,8 @@ pub(super) struct Retiring {
     pub(super) beaten_ms: Option<i64>,
     /// Whether only the rows of late events are missing for the checkpoint.
     pub(super) waits_for_rows: bool,
-    /// Whether no batches are read, so that the views can catch up for the checkpoint.
-    pub(super) waits_for_views: bool,
+    /// How far the views are, once all else is ready for the checkpoint.
+    pub(super) views: Option<Preparation>,
     /// The members that have promised both.
     pub(super) poll: Poll,
     /// What members hold of outputs: for each edge, the number behind the last batch.
@@ -38,7 +38,22 @@ pub(super) struct Retiring {
     pub(super) publishers: Coverage,
 }
 
+/// How far the views are from a checkpoint.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Preparation {
+    /// They need a moment at which they have all batches that were read.
+    CatchingUp,
+    /// Their frozen runs are on their way to the log, and folds go on.
+    Flushing,
+    Ready,
+}
+
 impl Retiring {
+    /// Whether no batches are read, so that the views can catch up for the checkpoint.
+    pub(super) const fn waits_for_views(&self) -> bool {
+        matches!(self.views, Some(Preparation::CatchingUp | Preparation::Ready))
+    }
+
     /// A member says what it has promised.
     pub(super) fn heard(&mut self, from: NodeId, promised: &Promised) {
         if promised.before_ms < self.before_ms || self.poll.has_heard(from) {

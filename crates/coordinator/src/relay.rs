@@ -1,8 +1,7 @@
 //! The message relay of a stream's transactional outbox: has [workers](crate::relay_workers) send the batches that the
 //! catalog has committed for the stream, and tells sessions when they are durable.
 //!
-//! A session acknowledges its commit only then. So the read barrier finds those batches like any others, and a query of a
-//! view needs no catalog.
+//! A session waits for that unless its events are inline, so that bulk inserts go no faster than their stream.
 //!
 //! Invariant: each batch on its way belongs to its commit, and is not before `stored`.
 
@@ -201,10 +200,11 @@ impl Flight {
         (self.due, self.failure) = (now + PAUSE, Some(why.to_owned()));
     }
 
-    /// Asks an owner of the block first. After any failure, this node is the worker.
+    /// Asks an owner of the block first. After any failure, and for an inline block, this node is the worker.
     fn begin(&mut self, facts: &Facts, out: &mut Outbox, job: JobId, at: Position) {
         let (task, me) = (self.task(facts, job, at), facts.config.node);
-        let block = task.block.as_ref().filter(|_| self.worker.is_none());
+        let is_logged = |block: &&Wanted| facts.inline_block(block.part).is_none();
+        let block = task.block.as_ref().filter(is_logged).filter(|_| self.worker.is_none());
         let worker = block.and_then(|block| self.owner_of(facts, block)).unwrap_or(me);
         let patience = if worker == me { TIMEOUT } else { WORKER_PATIENCE };
         (self.ticket, self.due, self.worker) = (out.fresh_id(), facts.now + patience, Some(worker));

@@ -19,7 +19,7 @@ use cortado_stream::batch_set::whole;
 use cortado_stream::{Fence, OutputBatch};
 use cortado_views::{Manifest, Stage};
 
-use super::promises::Retiring;
+use super::promises::{Preparation, Retiring};
 use super::reading;
 use super::stream::{Step, Stream, new_edge};
 use crate::outbox;
@@ -33,7 +33,6 @@ impl Stream {
         (job, log): (JobId, &JobLog),
     ) -> bool {
         self.choose_retirement(facts, (job, log));
-        let has_views = self.retiring.is_some() && self.has_flushed_views(log.stream());
         // A backfill or a statement may have opened since the attempt began. The promises list all open publishers.
         let is_held = self.retiring.as_ref().is_some_and(|own| {
             self.has_free_ballots()
@@ -44,7 +43,7 @@ impl Stream {
         if is_held {
             retiring.retired_ms = Floors::NOTHING_RETIRED.start;
         }
-        retiring.waits_for_views = false;
+        retiring.views = None;
         let (before_ms, generation) = (retiring.before_ms, retiring.generation);
         // Step 2.
         if !retiring.poll.is_enough(facts) {
@@ -58,9 +57,12 @@ impl Stream {
             && facts.retention.promised(job) <= Some(before_ms);
         // Step 4.
         let is_fenced = has_read && self.fence_retirement(facts, out, job);
+        let only_compacts = self.only_compacts();
+        let views =
+            is_fenced.then(|| self.prepare_views(facts, (job, log.stream()), only_compacts));
         let Some(retiring) = &mut self.retiring else { return false };
-        retiring.waits_for_views = is_fenced && self.state.manifest().is_some();
-        let is_ready = is_fenced && has_views;
+        retiring.views = views.filter(|_| self.state.manifest().is_some());
+        let is_ready = views == Some(Preparation::Ready);
         // Events that these windows do not include get their rows first.
         let retired_ms = retiring.retired_ms.max(self.state.retired_ms().unwrap_or(i64::MIN));
         retiring.waits_for_rows = is_ready && self.state.settle_late(&self.plan, retired_ms);
@@ -71,6 +73,15 @@ impl Stream {
         let generation = retiring.poll.is_complete(facts).then_some(generation);
         self.write_checkpoint(facts, (job, log.stream()), (before_ms, retired_ms), generation);
         true
+    }
+
+    /// Whether the attempt does nothing but commit the parts of a compaction.
+    pub(super) fn only_compacts(&self) -> bool {
+        let mut trees = self.state.manifest().into_iter().flat_map(|views| views.trees.values());
+        self.retiring.as_ref().is_some_and(|own| Floors::NOTHING_RETIRED.contains(&own.retired_ms))
+            && self.state.complete_compaction().is_some_and(|done| done.vacuum.is_none())
+            && self.state.views.overruled.is_empty()
+            && trees.all(|tree| tree.succession().is_none())
     }
 
     /// Publishes the checkpoint with a ballot. It retires the windows that end by `retired_ms`, and commits the
@@ -118,6 +129,7 @@ impl Stream {
             }
             promised = promised.max(Some(retiring.before_ms)).max(retiring.beaten_ms);
         }
+        self.state.views.live.iter_mut().for_each(|live| live.leave_checkpoint());
         let doubted = in_force.filter(|_| self.doubts_checkpoint(facts, job));
         let unfinished = promised.filter(|_| promised > in_force).or(doubted);
         let due =
@@ -149,7 +161,7 @@ impl Stream {
         let (in_force, promised) = (self.state.checkpoint_ballot(), facts.retention.promised(job));
         let next = in_force.unwrap_or(Floors::NOTHING_RETIRED.start).saturating_add(1);
         // No other ballot lies between the last checkpoint and this one.
-        let only_compacts = self.retiring.as_ref().is_some_and(|own| {
+        let retires_nothing = self.retiring.as_ref().is_some_and(|own| {
             (Some(own.before_ms), own.before_ms, own.beaten_ms) == (promised, next, None)
                 && Floors::NOTHING_RETIRED.contains(&own.retired_ms)
         });
@@ -157,7 +169,7 @@ impl Stream {
             outbox::is_unfenced(facts, job, publisher.edge()) && !self.state.has_ended(publisher)
         };
         promised > in_force
-            && !only_compacts
+            && !retires_nothing
             && self.state.publishers(facts.jobs[job].stream()).any(is_open)
     }
 

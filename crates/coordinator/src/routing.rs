@@ -41,9 +41,9 @@ impl StreamCoordinator for Streams {
             Event::Output { job, attempt, slot, part, bytes } => {
                 return self.on_output(facts, out, (job, attempt, slot), part, bytes);
             }
-            Event::Held { from, job, round, held, mark } => {
+            Event::Held { from, job, round, answer } => {
                 if let Some(stream) = self.all.get_mut(&job)
-                    && stream.queries.heard(facts, from, round, &held, mark)
+                    && stream.queries.heard(facts, from, round, answer)
                 {
                     return self.drive(facts, out, job);
                 }
@@ -86,9 +86,9 @@ impl StreamCoordinator for Streams {
             }
 
             // After these, it waits for another event.
-            Event::HeldAhead { origin, job, era, held } => {
+            Event::HeldAhead { origin, job, era, answer } => {
                 if let Some(stream) = self.all.get_mut(&job) {
-                    stream.queries.heard_ahead(facts, (origin, job), era, held);
+                    stream.queries.heard_ahead(facts, (origin, job), era, answer);
                 }
             }
             Event::Forgotten(job) => {

@@ -20,6 +20,8 @@ use crate::pinned_cuts::PinnedCut;
 use crate::pins::Pins;
 
 const UNCOUNTED: &str = "not all acknowledged events are counted yet: see `cortado events status`";
+const NO_CATALOG: &str = "statements write to the stream, and too few voters of the catalog can tell which of them are \
+    committed: see `cortado nodes`";
 
 /// The state of each view.
 pub(super) fn statuses(log: &StreamLog, manifest: &Manifest) -> Vec<ViewStatus> {
@@ -107,7 +109,8 @@ impl Stream {
         for query in overdue {
             let failure = self.relay.failure(facts.now).filter(|_| query.needs().is_some());
             let own = obstacle(facts, &self.state, self.state.manifest(), &self.plan, log, &query);
-            let why = for_all.as_deref().or(failure.as_deref()).or(own);
+            let catalog = self.queries.lacks_catalog(&query).then_some(NO_CATALOG);
+            let why = for_all.as_deref().or(failure.as_deref()).or(catalog).or(own);
             let mut message = format!("there is no exact answer yet: {}", why.unwrap_or_default());
             let silent = self.queries.silent();
             if query.needs().is_none() && !silent.is_empty() {

@@ -353,7 +353,10 @@ impl Maintenance<'_> {
             ViewStep::Succeed => {}
             ViewStep::Save => self.live.frozen = None,
             ViewStep::Checkpoint(manifest) => {
-                (self.live.manifest, self.live.frozen, self.live.unsaved) = (*manifest, None, None)
+                if self.live.for_checkpoint().is_none() {
+                    self.live.unsaved = None;
+                }
+                (self.live.manifest, self.live.frozen) = (*manifest, None)
             }
             ViewStep::Add(view) => {
                 self.log.views.get(view).into_iter().for_each(|view| self.add(view))

@@ -188,8 +188,8 @@ fn merge(node: &mut Node, table: JobId) {
     let edits = vec![Edit { object: table, truncates: true, ..Edit::default() }];
     let commit =
         Commit { id: version, snapshot: version, sent_after: version, edits, ..Commit::default() };
-    let verdict =
-        node.ask(ClientRequest::Catalog(CatalogRequest::Transact(Box::new(commit.into()))));
+    let verdict = node
+        .ask(ClientRequest::Catalog(CatalogRequest::Transact(Box::new(commit.into()), [].into())));
     assert!(matches!(verdict, ClientResponse::Decided(Verdict::Committed, _)), "{verdict:?}");
 }
 

@@ -8,6 +8,7 @@ mod contract;
 
 pub use contract::{Answer, Event, Next, StreamCoordinator};
 pub use cortado_catalog::{Change as CatalogChange, Pending, State as Catalog, StreamOutbox};
+pub use cortado_catalog::{Commits, Undecided};
 
 pub use crate::cluster::roster::Roster;
 pub use crate::facts::Facts;
@@ -22,7 +23,7 @@ pub use crate::outbox::{InternalRequest, Outbox};
 pub use crate::storage::ledger::Ledger;
 pub use crate::storage::ledger::index::EdgeIndex;
 pub use crate::streams::definition::DefinitionError;
-pub use crate::streams::holdings::{HandoffMark, Held};
+pub use crate::streams::holdings::{Evidence, HandoffMark, Held, Testimony};
 pub use crate::streams::log::StreamLog;
 pub use crate::streams::retention::{Promised, Retention};
 pub use crate::streams::shard_work::{

@@ -10,17 +10,19 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cortado_catalog::{Change, Replica, State};
+use cortado_catalog::{Change, Replica, State, Undecided};
 use cortado_membership::ring;
 use cortado_protocol::access::Access;
+use cortado_protocol::catalog::InlineBlock;
 use cortado_protocol::client::TableCoverage;
 use cortado_protocol::limits::{BATCHES_PER_ANSWER, SLOTS};
+use cortado_protocol::outbox::Position;
 use cortado_protocol::part::{PartId, PartKind};
 use cortado_protocol::peer::EdgeCoverage;
 use cortado_protocol::stream::Seal;
 use cortado_protocol::table::LoadId;
 use cortado_protocol::topology::{MemberMap, Zones};
-use cortado_protocol::{Coverage, Edge, JobId, META_SLOT, NodeId, SlotSet};
+use cortado_protocol::{Coverage, Edge, EntryKey, JobId, META_SLOT, NodeId, SlotSet};
 
 use crate::cluster::absence::Absence;
 use crate::cluster::agreement::Agreement;
@@ -259,6 +261,30 @@ impl Facts {
     /// Whether a load is done, and no table has its rows as far as this node knows.
     pub(crate) fn is_uncommitted(&self, job: JobId) -> bool {
         self.is_catalogued(job) && self.jobs.is_done(job) && !self.has_applied(&Change::Commit(job))
+    }
+
+    /// The block of a part, if this node's catalog has it.
+    #[must_use]
+    pub fn inline_block(&self, part: JobId) -> Option<&InlineBlock> {
+        self.catalog.state()?.inline().get(&part)
+    }
+
+    /// Whether an entry is the write-back of such a block, or the batch with its events.
+    pub(crate) fn has_inline(&self, EntryKey { job, edge, number }: EntryKey) -> bool {
+        let part = || {
+            let pending = &self.catalog.state()?.outbox(job)?.pending;
+            let at =
+                pending.binary_search_by_key(&Position { edge, number }, |commit| commit.start);
+            Some(pending[at.ok()?].events.part)
+        };
+        let part = if edge.is_outbox() { part() } else { Some(job) };
+        part.is_some_and(|part| self.inline_block(part).is_some())
+    }
+
+    /// Whether this node's catalog has an entry, or else never will.
+    #[must_use]
+    pub fn has_decided(&self, entry: Undecided) -> bool {
+        self.catalog.has_decided(entry)
     }
 
     /// Whether a part is in no table, and never will be.

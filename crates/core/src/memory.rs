@@ -18,6 +18,9 @@ const APPENDS: usize = 256 << 20;
 /// Most bytes that were read from clients and not answered yet.
 const CLIENTS: usize = 64 << 20;
 
+/// Each checkpoint of the catalog has its blocks.
+const INLINE: usize = 1 << 20;
+
 /// Less input is computed in the time that it takes to spread it.
 const TASK: usize = 512 << 10;
 
@@ -64,6 +67,8 @@ pub struct Budget {
     /// For requests and for batches of clients that are not answered, each. Beyond it, the shell reads no more
     /// of them.
     pub clients: usize,
+    /// For the blocks in the catalog. Beyond it, commits store theirs as parts.
+    pub inline: usize,
     /// The number of jobs beyond which those that have ended give way.
     pub kept_jobs: usize,
     /// The number of a stream's publishers, in all generations, that are open or wait for a compaction.
@@ -141,6 +146,7 @@ impl Budget {
             link: part.clamp(PEER_FRAME_BYTES, LINK),
             appends: part.clamp(2 * PEER_FRAME_BYTES, APPENDS),
             clients: part.clamp(PEER_FRAME_BYTES, CLIENTS),
+            inline: INLINE,
             kept_jobs: (memory / 8 / KEPT_JOB_BYTES).min(KEPT_JOBS),
             publishers: PUBLISHERS,
         }

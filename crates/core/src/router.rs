@@ -50,6 +50,7 @@ use crate::storage::transfer::Transfers;
 use crate::tables::collector::Collector;
 use crate::tables::entries::Reassembly;
 use crate::tables::fetching::Fetching;
+use crate::tables::inline::WriteBack;
 use crate::tables::upkeep::Upkeep;
 use crate::tables::waiting::Waiters;
 
@@ -111,6 +112,7 @@ pub struct Core {
     waiters: Waiters,
     upkeep: Upkeep,
     collector: Collector,
+    write_back: WriteBack,
     fetching: Fetching,
     reassembly: Reassembly,
     expiry: Expiry,
@@ -166,6 +168,7 @@ impl Core {
             waiters: Waiters::default(),
             upkeep: Upkeep::default(),
             collector: Collector::default(),
+            write_back: WriteBack::default(),
             fetching: Fetching::default(),
             reassembly: Reassembly::default(),
             expiry: Expiry::default(),

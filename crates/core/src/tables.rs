@@ -4,6 +4,7 @@ pub(crate) mod blocks;
 pub(crate) mod collector;
 pub(crate) mod entries;
 pub(crate) mod fetching;
+pub(crate) mod inline;
 pub mod names;
 pub(crate) mod requests;
 pub(crate) mod surroundings;

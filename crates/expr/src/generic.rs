@@ -12,7 +12,7 @@ use crate::function::Function;
 use crate::program::{Arithmetic, Node, NodeId, Op, Program};
 
 /// The values with which a generic plan runs.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Parameters {
     /// Each is a literal or a null.
     values: Vec<(Op, Type)>,

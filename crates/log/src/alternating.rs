@@ -6,7 +6,8 @@
 //! ```
 //!
 //! A half begins with a whole content. A write that only extends the content puts what the half lacks into the next
-//! sectors: its own bytes, and those of the write before it. So the other half is always one write behind.
+//! sectors: its own bytes, and those of the write before it. So the other half is always one write behind. A write also
+//! clears what earlier contents have left in its half, so two writes erase these.
 //!
 //! A disk writes a sector whole or not at all. So a crash leaves intact sectors of different writes in one half, and the
 //! other half counts. A wrong checksum is damage, after which the other half may lack an acknowledged write.
@@ -21,6 +22,8 @@ use crate::state::{STATE_BYTES, file_name, replace};
 use crate::storage::{SECTOR_BYTES, Storage, len_of, read_full};
 
 const HEAD_BYTES: usize = 16;
+/// The number in a sector that was cleared. With that of its write, it could pass for an extension of an earlier content.
+const CLEARED: u64 = u64::MAX;
 const PIECE_BYTES: usize = SECTOR_BYTES - HEAD_BYTES;
 /// The halves share no page.
 const LEAST_HALF_BYTES: usize = 64 << 10;
@@ -34,6 +37,8 @@ pub struct AlternatingFile {
     last: Option<Write>,
     content: Vec<u8>,
     halves: [Filled; 2],
+    /// Each half has only zeros behind so many bytes of its sectors.
+    used: [usize; 2],
 }
 
 /// How much of the present content a half has.
@@ -54,7 +59,8 @@ impl AlternatingFile {
     /// The state file with this name.
     #[must_use]
     pub fn new(storage: Arc<dyn Storage>, name: String) -> Self {
-        Self { storage, name, last: None, content: Vec::new(), halves: Default::default() }
+        let (last, content, halves, used) = Default::default();
+        Self { storage, name, last, content, halves, used }
     }
 
     /// Replaces the content durably.
@@ -98,7 +104,11 @@ impl AlternatingFile {
             if within.end <= next.half_bytes {
                 let at = half * next.half_bytes + within.start;
                 self.halves[half] = Filled { content_bytes, sector_bytes: within.end };
-                self.storage.write_at(&file, at as u64, &next.encode(lacking, within))?;
+                let end = std::mem::replace(&mut self.used[half], within.end).max(within.end);
+                let cleared = Write { number: CLEARED, ..next }.encode(&[], within.end..end);
+                let mut sectors = next.encode(lacking, within);
+                sectors.extend(cleared);
+                self.storage.write_at(&file, at as u64, &sectors)?;
                 self.storage.sync(&file)?;
                 self.last = Some(next);
                 return Ok(());
@@ -107,6 +117,7 @@ impl AlternatingFile {
         let first = Write { number: 0, half_bytes };
         replace(&*self.storage, &file, &first.encode(&self.content, 0..half_bytes).repeat(2))?;
         self.halves = [Filled { content_bytes, sector_bytes: whole }; 2];
+        self.used = [whole; 2];
         self.last = Some(first);
         Ok(())
     }
@@ -186,7 +197,9 @@ fn decode(half: &[u8]) -> Option<(u64, Vec<u8>)> {
 fn decode_write(sectors: &[u8]) -> Option<(u64, Vec<u8>)> {
     let head = sectors.get(..HEAD_BYTES)?;
     let (number, len, mut content) = (u64_at(head, 4), u32_at(head, 12) as usize, Vec::new());
-    for sector in sectors.get(..encoded_len(len))?.chunks(SECTOR_BYTES) {
+    for sector in
+        sectors.get(..encoded_len(len)).filter(|_| number != CLEARED)?.chunks(SECTOR_BYTES)
+    {
         content.extend_from_slice((u64_at(sector, 4) == number).then_some(&sector[HEAD_BYTES..])?);
     }
     content.truncate(len);

@@ -17,6 +17,7 @@ pub use self::note::{Note, NotePage};
 pub use self::object::{CHANGES, RIGHTS, SNAPSHOT_PREFIX};
 pub use self::object::{Content, Counters, Object, ObjectKind, Stripes};
 pub use self::transaction::{Access, Footprint, Keys, StreamEdit, Transaction};
+pub use self::transaction::{InlineBlock, InlineBlocks};
 use crate::outbox::OutboxStatus;
 use crate::{JobId, NodeId};
 
@@ -44,12 +45,16 @@ pub enum CatalogRequest {
         /// Whether the node answers at once, without the leader. Its version may then lack the latest commits.
         may_lag: bool,
     },
-    /// Ends a transaction. Answered by [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
-    Transact(Box<Transaction>),
+    /// Ends a transaction, with those of its blocks that are not stored yet. Answered by
+    /// [`ClientResponse::Decided`](crate::client::ClientResponse::Decided).
+    Transact(Box<Transaction>, InlineBlocks),
     /// Records a change that no commit has made. Sending it again is harmless.
     Note(Box<Note>),
     /// Asks for the notes that no table has yet, without so many of the first.
     Notes(u32),
+    /// Asks how many bytes of blocks a commit may have now. The node answers at once, with
+    /// [`ClientResponse::Room`](crate::client::ClientResponse::Room).
+    Room,
 }
 
 impl CatalogRequest {

@@ -245,6 +245,8 @@ pub enum ClientResponse {
     Notes(crate::catalog::NotePage),
     /// To [`ClientRequest::Time`].
     Time(crate::time::ClusterTime),
+    /// To [`CatalogRequest::Room`].
+    Room(usize),
 }
 
 /// What one stage of a job has done.

@@ -7,6 +7,8 @@ pub const PEER_FRAME_BYTES: usize = 16 << 20;
 pub const CLIENT_FRAME_BYTES: usize = 4 << 20;
 /// Largest payload of one batch.
 pub const BATCH_BYTES: usize = 3 << 20;
+/// Most bytes of the blocks that are part of a commit.
+pub const INLINE_BYTES: usize = 64 << 10;
 /// Size of the batches that a client aims for.
 pub const BATCH_TARGET_BYTES: usize = 1 << 20;
 /// Longest record of a CSV file, its line break included. A longer one is rejected whole.

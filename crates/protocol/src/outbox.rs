@@ -1,6 +1,6 @@
 //! The outbox of a stream: the events of transactions, on their way from the catalog into the stream.
 //!
-//! A session stores the payloads of its batches as the blocks of a part. The commit lists that part, and gives its blocks
+//! The payloads of a session's batches are the blocks of a part. The commit lists that part, and gives its blocks
 //! the next numbers on the outbox's [edge](crate::Edge::is_outbox). The stream's coordinator sends them from there, like
 //! a publisher. A batch is a function of what was committed, so two coordinators send the same bytes.
 
@@ -25,7 +25,7 @@ pub struct Position {
 /// What one transaction writes to one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredEvents {
-    /// The part whose blocks are the payloads. All are on W disks.
+    /// The part whose blocks are the payloads. All are on W disks, or inline.
     pub part: JobId,
     /// The slots of that part.
     pub slots: u8,

@@ -215,6 +215,8 @@ pub enum BlockRequest {
     /// Reads at least a piece of the first block, and more of those that the same node has. Answered by
     /// [`ClientResponse::Chunk`](crate::client::ClientResponse::Chunk), with a list of [`Piece`]s as tail.
     Read(Vec<Wanted>),
+    /// Like `Put`, with the [inline block](crate::catalog::InlineBlock) that the node's catalog has of a part, if any.
+    WriteBack(JobId),
 }
 
 /// Some blocks of one part.

@@ -472,16 +472,12 @@ pub enum PeerMessage {
         /// [`PeerMessage::Ask`].
         era: Option<u64>,
     },
-    /// Answer to [`PeerMessage::AskHeld`].
+    /// Answer to [`PeerMessage::AskHeld`]. The tail says what the sender holds.
     Held {
         /// The stream.
         job: JobId,
         /// From the question.
         round: u64,
-        /// For each publisher, the number behind the last batch whose summary the sender has on disk.
-        ends: Vec<(Edge, u64)>,
-        /// Windows that end by this time are retired at the sender.
-        retired_ms: Option<i64>,
     },
     /// How far the sender's disk has come, and whether the sender is recovering.
     DiskStatus(DiskStatus),

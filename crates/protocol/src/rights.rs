@@ -183,7 +183,8 @@ impl ClientRequest {
             Self::Catalog(CatalogRequest::Hold(_) | CatalogRequest::Read { .. }) => Right::Any,
             Self::Catalog(
                 CatalogRequest::Abort(_)
-                | CatalogRequest::Transact(_)
+                | CatalogRequest::Transact(..)
+                | CatalogRequest::Room
                 | CatalogRequest::Fate(_)
                 | CatalogRequest::Note(_),
             ) => Right::Change,
@@ -193,7 +194,7 @@ impl ClientRequest {
             Self::Blocks(BlockRequest::Put { .. }) | Self::Keep(_) | Self::DropStream(_) => {
                 Right::Change
             }
-            Self::Blocks(BlockRequest::Read(_)) => Right::Look,
+            Self::Blocks(BlockRequest::Read(_) | BlockRequest::WriteBack(_)) => Right::Look,
             Self::Stream(_, request) => match request {
                 StreamRequest::Image => Right::Operate,
                 StreamRequest::Outbox(

@@ -398,3 +398,11 @@ pub struct Snapshot {
     #[serde(skip)]
     pub outbox: Option<Position>,
 }
+
+impl Snapshot {
+    /// Whether it has a view, and that view is filled.
+    #[must_use]
+    pub fn has_filled(&self, id: ViewId) -> bool {
+        self.views.iter().any(|view| view.id == id && view.filling.is_none())
+    }
+}

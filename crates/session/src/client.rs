@@ -196,11 +196,13 @@ impl Listener for Client {
 /// Whether a statement can't simply run again once this request is sent.
 pub(crate) fn takes_effect(request: &ClientRequest) -> bool {
     match request {
-        ClientRequest::Catalog(CatalogRequest::Transact(transaction)) => transaction.is_change(),
+        ClientRequest::Catalog(CatalogRequest::Transact(transaction, _)) => transaction.is_change(),
         // The cluster commits a load by itself, and a job without tables is a stream.
         ClientRequest::Submit(_, spec) => spec.job.is_load() || spec.tables.is_empty(),
         // Only a commit makes anything of these.
-        ClientRequest::Catalog(CatalogRequest::Abort(_) | CatalogRequest::Fate(_))
+        ClientRequest::Catalog(
+            CatalogRequest::Abort(_) | CatalogRequest::Fate(_) | CatalogRequest::Room,
+        )
         | ClientRequest::Blocks(_)
         | ClientRequest::Keep(_)
         | ClientRequest::Cancel(_) => false,

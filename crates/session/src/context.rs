@@ -23,15 +23,24 @@ use crate::files::Options;
 use crate::listener::{Event, Listener};
 use crate::tables::Table;
 
+/// Which statements leave their results under the ids of jobs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Keeping {
+    /// None.
+    Nothing,
+    /// Queries and small inserts, but no look-ups by key that need no receipt.
+    #[default]
+    Queries,
+    /// Those look-ups, too.
+    LookUps,
+}
+
 /// What the caller has given a session. Statements only read it.
 #[derive(Default)]
 pub(crate) struct Environment {
     pub(crate) options: Options,
     pub(crate) max_rejects: MaxRejects,
-    /// Whether statements leave no kept results.
-    pub(crate) keeps_nothing: bool,
-    /// Whether a look-up by key leaves one, too, although it needs no receipt.
-    pub(crate) keeps_look_ups: bool,
+    pub(crate) keeping: Keeping,
     /// Whether more scripts may follow, so that an option which names nothing so far is no mistake.
     pub(crate) is_open_ended: bool,
     pub(crate) variables: Variables,

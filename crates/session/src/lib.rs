@@ -57,9 +57,9 @@ mod views;
 pub use cortado_rights::Kind;
 pub use cortado_sdk::{Observer, Progress, Reply, Requests, terms};
 
-pub use self::context::Cursor;
 use self::context::StatementContext;
 pub use self::context::input::InputWriter;
+pub use self::context::{Cursor, Keeping};
 pub use self::files::finder::{Finder, OwnFiles};
 pub use self::files::staging::Staging;
 pub use self::files::{Options, Reading};

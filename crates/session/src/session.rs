@@ -21,6 +21,7 @@ use cortado_sdk::{Error, Reply};
 use tokio::time::Instant;
 
 use self::block::Block;
+use crate::context::Keeping;
 use crate::context::{Cursor, Environment, StatementContext};
 use crate::files::Options;
 use crate::files::finder::Finder;
@@ -94,17 +95,10 @@ impl Session {
         self
     }
 
-    /// Whether queries and small inserts leave their results under the ids of jobs. By default they do.
+    /// Which statements leave their results.
     #[must_use]
-    pub const fn keeping(mut self, keeps: bool) -> Self {
-        self.env.keeps_nothing = !keeps;
-        self
-    }
-
-    /// Whether look-ups by key leave results, too, in a session [without receipts](Self::without_receipts). By default they don't.
-    #[must_use]
-    pub const fn keeping_look_ups(mut self, keeps: bool) -> Self {
-        self.env.keeps_look_ups = keeps;
+    pub const fn keeping(mut self, keeping: Keeping) -> Self {
+        self.env.keeping = keeping;
         self
     }
 
@@ -126,7 +120,7 @@ impl Session {
     #[must_use]
     pub fn served(mut self) -> Self {
         self.env.is_served = true;
-        self.keeping(false).without_receipts()
+        self.keeping(Keeping::Nothing).without_receipts()
     }
 
     /// Lets the rows of a query come without a receipt, unless the cluster keeps them. A look-up by key then needs no stages.

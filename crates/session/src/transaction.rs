@@ -6,6 +6,7 @@ mod commit;
 mod entries;
 mod events;
 mod grouped;
+mod inline;
 mod keys;
 pub(crate) mod links;
 mod moment;
@@ -38,8 +39,9 @@ use cortado_sdk::clock::cluster_time;
 
 use crate::remote::Remote;
 use crate::shared::Reach;
-use crate::shared::draft::{Member, NewEvents, Saved};
+use crate::shared::draft::{Member, Saved};
 use crate::shared::group::Fate;
+use crate::streams::lines::NewEvents;
 use crate::tables::Listed;
 use crate::tables::{CatalogTransaction, Table, TemporaryTables, definition_of};
 use crate::views::directory::Directory;

@@ -510,6 +510,11 @@ impl Manifest {
         });
     }
 
+    /// A copy of its present state may become that of a checkpoint.
+    pub fn show(&mut self) {
+        self.trees.values_mut().for_each(|tree| tree.show(self.progress.stamp));
+    }
+
     /// It is that of a checkpoint, whose `cut` has the same batches as its own.
     pub fn checkpoint(&mut self, cut: Cut) {
         self.statements.repeats.retain(|edge, _| !cut.is_over(*edge));

@@ -146,9 +146,14 @@ impl Tree {
         }
     }
 
-    /// A checkpoint with this stamp has it, and new readers begin with that.
+    /// A checkpoint with this stamp has it.
     pub(crate) fn checkpoint(&mut self, stamp: u64) {
         self.history.succession.iter_mut().for_each(|(_, stage)| *stage = Stage::Saved);
+        self.show(stamp);
+    }
+
+    /// New readers may begin with its rows as of this stamp.
+    pub(crate) fn show(&mut self, stamp: u64) {
         let changed = self.states().map(|run| run.bounds.stamp).chain([self.marks.stamp()]).max();
         if self.history.digests.are_kept && changed > Some(self.published.stamp) {
             self.history.digests.shown.get_or_insert(stamp);

@@ -515,12 +515,7 @@ pub fn messages() -> Vec<(PeerMessage, Bytes)> {
         empty(PeerMessage::Shards(job, ShardMessage::Recall(2))),
         empty(PeerMessage::Pace { job: JobId(7), limits: vec![(Edge::RESULT, 9)] }),
         empty(PeerMessage::AskHeld { job, round: 2, era: Some(3) }),
-        empty(PeerMessage::Held {
-            job,
-            round: 2,
-            ends: vec![(Edge::publisher("p", 1), 3)],
-            retired_ms: Some(-4),
-        }),
+        empty(PeerMessage::Held { job, round: 2 }),
     ]);
     all.extend(variants::messages(job).into_iter().chain(changes::messages(job)).map(empty));
     let ask = |(id, request)| {

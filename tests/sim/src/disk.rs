@@ -26,7 +26,7 @@ impl World {
         (bytes, head): (&Bytes, usize),
     ) {
         let (unix_ms, boot) = (self.unix_ms(node), self.nodes[node].boot);
-        let delay = self.delay(100, self.scenario.sync_ms * 1_000);
+        let delay = self.sync_delay(self.scenario.sync_ms);
         let Some(process) = &mut self.nodes[node].process else { return };
         let (head, rest) = bytes.split_at(head.min(bytes.len()));
         let (group, payload) = (group.number(), [head, rest]);
@@ -192,7 +192,7 @@ impl World {
                 self.violation.get_or_insert(message);
             }
         }
-        let delay = self.delay(100, self.scenario.sync_ms * 1_000);
+        let delay = self.sync_delay(self.scenario.sync_ms);
         let boot = self.nodes[node].boot;
         let Some(process) = &mut self.nodes[node].process else { return };
         if process.log.forget(group.number()).is_err() {

@@ -65,7 +65,7 @@ pub use meter::progress::{batches_beside, read_beside_a_full_disk};
 pub use meter::{Cost, meter_costs};
 pub use outage::Outage;
 pub use outcome::{Outcome, Upgraded};
-pub use round_trips::round_trips;
+pub use round_trips::{round_trips, waves_of_syncs};
 pub use scale::{Phase, run_at_scale};
 pub use scenario::{Fault, Lasting, Retention, Scenario, Spilling, Strike, Views, WrongClock};
 pub use scratch::BadScratch;

@@ -10,6 +10,10 @@ use crate::world::World;
 impl World {
     /// Writers have heard that parts are stored. From now on these must survive, also before their commits.
     pub(crate) fn promise_parts(&mut self) {
+        let cores = || self.nodes.iter().filter_map(|node| Some(&node.process.as_ref()?.core));
+        self.journal
+            .borrow_mut()
+            .promise_logged(|part| cores().any(|core| core.lists_as_logged(part)));
         let stored = std::mem::take(&mut self.journal.borrow_mut().unchecked);
         for (job, number) in stored {
             let key = EntryKey { job, edge: Edge::table(0), number };

@@ -1,4 +1,4 @@
-//! Counts the round trips between hosts that a statement takes.
+//! Counts the round trips between hosts that a statement takes, and its waves of syncs.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,7 +18,7 @@ pub(crate) const ROUND_TRIP: Duration = Duration::from_millis(40);
 /// By then the nodes have found each other.
 const BEGIN: Duration = Duration::from_secs(10);
 /// In this pause, the nodes finish what the last statement has left them.
-const PAUSE: Duration = Duration::from_millis(500);
+const PAUSE: Duration = Duration::from_millis(1_700);
 pub(crate) const LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs a script in a session of the PostgreSQL port, at one of three nodes with 40 ms between them. Returns the time of
@@ -27,6 +27,26 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(600);
 /// # Errors
 /// If a statement fails.
 pub fn round_trips(seed: u64, node: usize, role: Role, script: &str) -> Result<Vec<u32>, String> {
+    time(seed, far_apart(3), node, role, script)
+}
+
+/// The same with disks that take 40 ms for a sync, and a network that takes next to no time. So it counts the syncs that a
+/// statement awaits one after the other.
+///
+/// # Errors
+/// If a statement fails.
+pub fn waves_of_syncs(seed: u64, node: usize, script: &str) -> Result<Vec<u32>, String> {
+    let (round_trip, sync_ms) = (Some(ROUND_TRIP / 100), ROUND_TRIP.as_millis() as u64);
+    time(seed, Scenario { round_trip, sync_ms, ..far_apart(3) }, node, Role::Client, script)
+}
+
+fn time(
+    seed: u64,
+    scenario: Scenario,
+    node: usize,
+    role: Role,
+    script: &str,
+) -> Result<Vec<u32>, String> {
     let script = Script::parse(script).map_err(|error| error.to_string())?;
     let counts = Rc::new(RefCell::new(Vec::new()));
     let counted = Rc::clone(&counts);
@@ -44,7 +64,7 @@ pub fn round_trips(seed: u64, node: usize, role: Role, script: &str) -> Result<V
         }
         Ok(())
     };
-    let mut world = World::new(seed, far_apart(3));
+    let mut world = World::new(seed, scenario);
     world.clients.push(Actor::Hosted(Box::new(Hosted::new(program))));
     world.run(LIMIT).map(|_| counts.take())
 }

@@ -109,7 +109,7 @@ const MOST_EVENTS: u64 = 2_000_000;
 /// No entry and no message of the simulated jobs has more bytes: a queue below its limit takes one more.
 const LARGEST: usize = 64 << 10;
 
-fn memory(scenario: &Scenario) -> Budget {
+fn memory(seed: u64, scenario: &Scenario) -> Budget {
     let usual = Budget::of(1 << 30, 1);
     let (appends, link) =
         scenario.queues.map_or((usual.appends, usual.link), |queue| (queue, queue));
@@ -132,6 +132,8 @@ fn memory(scenario: &Scenario) -> Budget {
         output_part,
         task: scenario.task_bytes,
         index: scenario.index,
+        // In some worlds the catalog is always full, or often.
+        inline: [0, usual.inline, 1 << 10, usual.inline][seed as usize % 4],
         appends,
         link,
         ..usual
@@ -159,7 +161,7 @@ impl World {
             zone: None,
             pg_addr: None,
             rereplicate_after: scenario.rereplicate_after,
-            memory: memory(&scenario),
+            memory: memory(seed, &scenario),
             program: String::new(),
             job_ttl: scenario.job_ttl.unwrap_or(Duration::from_secs(86_400)),
             streams: cortado_core::StreamLimits::default(),
@@ -347,6 +349,14 @@ impl World {
 
     pub(crate) fn delay(&mut self, from_us: u64, to_us: u64) -> Duration {
         Duration::from_micros(self.rng.random_range(from_us..=to_us.max(from_us)))
+    }
+
+    /// The time of a sync that takes up to so many milliseconds, unless the scenario counts syncs.
+    pub(crate) fn sync_delay(&mut self, most_ms: u64) -> Duration {
+        match self.scenario.round_trip {
+            Some(_) => self.delay(self.scenario.sync_ms.saturating_mul(1_000).max(100), 0),
+            None => self.delay(100, most_ms * 1_000),
+        }
     }
 
     /// A node's wall clock, in milliseconds since the Unix epoch.
@@ -586,7 +596,7 @@ impl World {
             Effect::Release(segment) => self.release(node, segment),
             Effect::Save { ticket, file, offset, bytes } => {
                 self.nodes[node].catalog.begin(file, ticket, offset, &bytes);
-                let delay = self.delay(100, self.scenario.round_trip.map_or(20_000, |_| 0));
+                let delay = self.sync_delay(20);
                 self.plan(delay, Event::Saved { node, boot, ticket, file, bytes });
             }
             Effect::Deliver { ticket, job, key, body, .. } => {

@@ -141,20 +141,20 @@ fn on_48_nodes() {
 #[test]
 fn a_gateway_at_one_of_three_nodes_waits_two_round_trips_for_a_total() {
     let costs = gateway_costs(1, 3).expect("all totals are right");
-    let [after_post, beside_flushes, _] = &costs[..] else { panic!("three kinds") };
+    let [after_post, beside_flushes, beside_compaction, _] = &costs[..] else {
+        panic!("four kinds")
+    };
     assert_eq!((after_post.hops, slot_requests(after_post)), (4, 0));
     // A fold only waits for the entry that the coordinator is writing, which takes a round trip.
-    assert!(
-        count(beside_flushes, Kind::Flush) > 0 && beside_flushes.hops <= 6,
-        "{}",
-        beside_flushes.hops
-    );
+    for (beside, kind) in [(beside_flushes, Kind::Flush), (beside_compaction, Kind::Pack)] {
+        assert!(count(beside, kind) > 0 && beside.hops <= 6, "{kind:?}: {}", beside.hops);
+    }
 }
 
 #[test]
 fn look_ups_that_wait_together_take_one_request_to_each_host() {
     for nodes in [3, 6] {
-        let together = gateway_costs(1, nodes).expect("all totals are right").remove(2);
+        let together = gateway_costs(1, nodes).expect("all totals are right").remove(3);
         // The first one begins a round alone, and all others share the next one.
         let requests = together.traffic.of(Kind::Shards).map(|sent| sent.to);
         let (all, hosts) = (requests.clone().count(), BTreeSet::from_iter(requests).len());

@@ -138,7 +138,7 @@ fn unpin(meter: &Meter) {
     let edits = objects.into_iter().map(edit).collect();
     let commit =
         Commit { id: version, snapshot: version, sent_after: version, edits, ..Commit::default() };
-    let verdict = ask(meter, CatalogRequest::Transact(Box::new(commit.into())));
+    let verdict = ask(meter, CatalogRequest::Transact(Box::new(commit.into()), [].into()));
     assert!(format!("{verdict:?}").contains("Committed"), "{verdict:?}");
 }
 

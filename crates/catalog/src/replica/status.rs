@@ -89,6 +89,21 @@ impl Replica {
         .collect()
     }
 
+    /// Whether every majority of its voters has some property, which a greater set has, too.
+    #[must_use]
+    pub fn all_majorities(&self, members: &[NodeId], have: impl Fn(&[NodeId]) -> bool) -> bool {
+        let config = self.running().map(|group| group.log.config()).unwrap_or_default();
+        let voters = Vec::from_iter(config.voters.iter().map(|voter_id| voter_id.among(members)));
+        let is_least = |set: &u32| set.count_ones() as usize == voters.len() / 2 + 1;
+        let has = |set: u32| {
+            let chosen = voters.iter().enumerate().filter(|(at, _)| set >> at & 1 == 1);
+            have(&Vec::from_iter(chosen.filter_map(|(_, node)| *node)))
+        };
+        (1..=voters::MOST).contains(&voters.len())
+            && config.next.is_empty()
+            && (0..1 << voters.len()).filter(is_least).all(has)
+    }
+
     /// Whether all members have answered, and only [`Replica::recover`] helps.
     fn needs_recovery(&self) -> bool {
         self.founder.verdict == Some(Verdict::Incomplete)
@@ -189,7 +204,7 @@ impl Replica {
     }
 
     /// The group, unless this node has promised a later one, or has diverged.
-    fn running(&self) -> Option<&Group> {
+    pub(super) fn running(&self) -> Option<&Group> {
         self.group
             .as_ref()
             .filter(|group| group.epoch.ballot >= self.identity.promised && !group.has_diverged())

@@ -11,6 +11,7 @@ impl State {
         (versions.clone().is_sorted() && versions.next_back() <= Some(self.version))
             .ok_or("the verdicts are out of order")?;
         self.check_loads()?;
+        self.check_inline()?;
         self.objects.check_invariants()?;
         self.outboxes.values().try_for_each(|outbox| outbox.check_invariants())
     }

@@ -157,6 +157,7 @@ impl State {
         }
         if name.id.view.is_none() && name.state != NameState::Live {
             self.outboxes.remove(&name.id.stream);
+            self.drop_taken_events();
         }
         self.named = self.version;
         self.put_name(NameEntry { name, changed: self.version, is_of_sql: false, periods_left: 0 });

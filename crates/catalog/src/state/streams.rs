@@ -34,6 +34,13 @@ impl State {
             self.purged = self.version;
         }
         outbox.raise(fence);
+        self.drop_taken_events();
+    }
+
+    /// The parts with the events that wait for their streams.
+    pub(super) fn pending_parts(&self) -> impl Iterator<Item = JobId> {
+        let pending = self.outboxes.values().flat_map(|outbox| &outbox.pending);
+        pending.map(|pending| pending.events.part)
     }
 
     pub(super) fn edit_outbox(&mut self, stream: JobId, edit: StreamEdit) {

@@ -9,13 +9,13 @@
 use std::collections::BTreeSet;
 
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Access, Keys, NameId, Transaction, schema_of};
+use cortado_protocol::catalog::{Access, InlineBlocks, Keys, NameId, Transaction, schema_of};
 use cortado_protocol::catalog::{Commit, Edit, Fate, Heading, Stripes, Verdict};
 use cortado_protocol::limits::NAME_BYTES;
 use cortado_protocol::part::Part;
 
 use super::room::is_of_snapshot;
-use super::{Decided, Phase, State, streams};
+use super::{Decided, Phase, State, inline, streams};
 use crate::change::Table;
 use crate::entry::{Entry, Reservation};
 use crate::leases::PERIODS;
@@ -70,14 +70,26 @@ impl State {
         self.objects.get(&id).is_none_or(is_noted) && self.writes.are_as_of(version, id, keys)
     }
 
+    pub(super) fn transact(
+        &mut self,
+        transaction: &Transaction,
+        blocks: &InlineBlocks,
+        client: Option<&str>,
+    ) {
+        self.decide(transaction, blocks, client, client.or(transaction.sharer.as_deref()));
+        self.forget_unleased_verdicts();
+    }
+
     /// A refusal is remembered, too, so that no late copy of the commit takes effect. The `sharer` gets only its share of the room.
     pub(super) fn decide(
         &mut self,
         transaction: &Transaction,
+        blocks: &InlineBlocks,
         client: Option<&str>,
         sharer: Option<&str>,
     ) {
-        let (commit, verdict) = (&transaction.commit, self.judge(transaction, client, sharer));
+        let (commit, verdict) =
+            (&transaction.commit, self.judge(transaction, blocks, client, sharer));
         self.decided.push_back(Decided { commit: commit.id, version: self.version, verdict });
         self.end_reservations(|reservation| reservation.session == commit.session);
         if verdict != Verdict::Committed {
@@ -106,6 +118,7 @@ impl State {
         commit.edits.iter().for_each(|edit| self.edit(edit));
         commit.closes.into_iter().for_each(|writer| self.close(writer, Fate::Committed));
         transaction.streams.iter().for_each(|(stream, edit)| self.edit_outbox(*stream, *edit));
+        self.keep_inline(blocks);
     }
 
     /// Returns whether there were more than those that always stay.
@@ -114,7 +127,7 @@ impl State {
         oldest.inspect(|oldest| self.forgotten = self.forgotten.max(oldest.version)).is_some()
     }
 
-    pub(super) fn forget_unleased_verdicts(&mut self) {
+    fn forget_unleased_verdicts(&mut self) {
         while self.decided.front().is_some_and(|oldest| {
             self.decided.len() > LEASED_VERDICTS || !self.leases.are_read(0..oldest.version)
         }) && self.forget_oldest_verdict()
@@ -140,6 +153,7 @@ impl State {
     fn judge(
         &self,
         transaction: &Transaction,
+        blocks: &InlineBlocks,
         client: Option<&str>,
         sharer: Option<&str>,
     ) -> Verdict {
@@ -148,6 +162,7 @@ impl State {
             || client.and(sharer).is_some() && self.needs_trust(transaction)
             || !commit.edits.iter().all(is_well_formed)
             || !streams.values().all(streams::is_well_formed)
+            || !inline::are_well_formed(transaction, blocks)
         {
             Verdict::Forbidden
         } else if transaction.only_reserves {
@@ -161,7 +176,7 @@ impl State {
             Verdict::Stale
         } else if let Some(refusal) = self.refusal_by_holders(transaction) {
             refusal
-        } else if self.must_wait(transaction) {
+        } else if self.must_wait(transaction) || !self.has_room_inline(blocks) {
             Verdict::Busy
         } else if !self.has_room(&commit.edits, sharer) {
             Verdict::Full

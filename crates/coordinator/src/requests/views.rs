@@ -21,6 +21,8 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
+use cortado_protocol::NodeId;
+
 use crate::hosts::ShardHosts;
 use crate::pages::Read;
 use crate::stream::Stream;
@@ -173,19 +175,17 @@ impl Streams {
         facts: &Facts,
         out: &mut Outbox,
         read: &Read,
+        host: NodeId,
         shards: SlotSet,
     ) {
-        let &Read { job, host, snapshot, .. } = read;
+        let &Read { job, snapshot, .. } = read;
         if !facts.is_coordinator(job) {
             snapshot.into_iter().for_each(|snapshot| self.pins.give_back(job, snapshot));
             return read.fail(out, false);
         }
         let shards = shards.minus(SlotSet::META);
         let at_host = |hosts: &Hosts| {
-            hosts
-                .sharing(shards)
-                .find(|(node, _)| Some(*node) == host)
-                .map_or_default(|(_, share)| share)
+            hosts.sharing(shards).find(|(node, _)| *node == host).map_or_default(|(_, share)| share)
         };
         // Several reads may fail at one host.
         let unmoved = at_host(self.shard_hosts(job).wanted(facts, job));

@@ -151,9 +151,10 @@ impl State {
         Ok(())
     }
 
-    /// The entries with the segments that the views need, and those that are reserved for more.
+    /// The entries with the segments that the views need, also in the next checkpoint, and those that are reserved for more.
     pub(crate) fn segments(&self) -> impl Iterator<Item = (Edge, Coverage)> {
-        let runs = self.manifest().into_iter().flat_map(Manifest::live_runs);
+        let frozen = self.views.live.as_ref().and_then(|live| live.for_checkpoint());
+        let runs = self.manifest().into_iter().chain(frozen).flat_map(Manifest::live_runs);
         let tasks = self.views.live.iter().flat_map(|live| &live.background);
         let reserved = tasks.filter_map(BackgroundTask::reserved);
         runs.flat_map(Run::logged).chain(reserved)

@@ -40,7 +40,7 @@ pub(crate) struct Views {
     /// The manifest of the checkpoint in force.
     of_checkpoint: Option<Saved>,
     /// The batches behind that checkpoint that have a verdict. A later manifest may have folded a content that lost.
-    pub(super) overruled: Vec<(Edge, u64)>,
+    pub(crate) overruled: Vec<(Edge, u64)>,
     swept: BTreeMap<Edge, Swept>,
     /// What all published rows together include.
     pub(crate) published: Cut,
@@ -145,6 +145,8 @@ pub(crate) struct Frozen {
     /// The outputs that were read then, and the checkpoint that was in force.
     pub(crate) outputs: Vec<(Edge, u64)>,
     pub(crate) checkpoint_ms: Option<i64>,
+    /// Whether it is written with the checkpoint that is being prepared. No rows were published since it was frozen.
+    pub(crate) is_for_checkpoint: bool,
 }
 
 /// A step of the views.
@@ -164,7 +166,7 @@ pub(crate) enum ViewStep {
     },
     /// The [`Frozen`] manifest is written.
     Save,
-    /// This manifest is written with a checkpoint, and then replaces the present one.
+    /// A checkpoint is written. This manifest then replaces the present one.
     Checkpoint(Box<Manifest>),
     /// The entry that creates or drops the view is written again. Nothing may depend on it before it is on W disks.
     Add(ViewId),
@@ -210,6 +212,19 @@ impl Live {
             _ => {}
         }
         names
+    }
+
+    /// The manifest that waits for the checkpoint of a compaction.
+    pub(crate) fn for_checkpoint(&self) -> Option<&Manifest> {
+        self.frozen
+            .as_ref()
+            .filter(|frozen| frozen.is_for_checkpoint)
+            .map(|frozen| &frozen.manifest)
+    }
+
+    /// That manifest becomes one of an ordinary save.
+    pub(crate) fn leave_checkpoint(&mut self) {
+        self.frozen.iter_mut().for_each(|frozen| frozen.is_for_checkpoint = false);
     }
 
     /// What rows would tell now.
@@ -260,6 +275,7 @@ impl Views {
                 if let Some(live) = self.live.as_mut().filter(|live| live.edge != Some(edge)) {
                     live.manifest.rewind(cut);
                     live.manifest.doubt(*view);
+                    live.leave_checkpoint();
                 }
             }
             Some(Attachment::Conflicts { is_last: true })

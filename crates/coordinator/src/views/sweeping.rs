@@ -26,14 +26,12 @@ impl Maintenance<'_> {
     pub(super) fn plan_sweeps(&mut self) {
         let views = self.log.views.current().map(|view| (view.id, self.farewell_to(view.id)));
         let views = Vec::from_iter(views);
+        self.live.manifest.trees.values_mut().for_each(Tree::keep_digests);
+        self.update_marks();
         let (now, state, live) = (self.facts.now, &self.stream.state, &mut *self.live);
         // Revisions must not fall behind those of an earlier coordinator.
         let least = if live.is_ending { &state.cut() } else { &state.views.published };
         let is_torn = state.is_torn(&live.manifest.cut);
-        live.manifest.trees.values_mut().for_each(Tree::keep_digests);
-        live.manifest.update_marks(self.stream.plan.pane_ms(), |view, failed| {
-            self.log.views.has_accepted(view, failed)
-        });
         for (view, successor) in views {
             let progress = live.progress();
             let (pace, manifest) = (live.paces.entry(view).or_default(), &mut live.manifest);

@@ -18,7 +18,7 @@ use crate::jobs::purpose::{Follower, Origin};
 use crate::jobs::task::TaskOutput;
 use crate::metrics::StreamMetrics;
 use crate::outbox::Outbox;
-use crate::streams::holdings::{HandoffMark, Held};
+use crate::streams::holdings::Testimony;
 use crate::streams::retention::Promised;
 use crate::streams::vote::Vote;
 
@@ -102,9 +102,9 @@ pub enum Event<'e> {
 
     // Questions to all members.
     /// A member says which batches it holds.
-    Held { from: NodeId, job: JobId, round: u64, held: Held, mark: Option<HandoffMark> },
+    Held { from: NodeId, job: JobId, round: u64, answer: &'e Testimony },
     /// The entry node of the request that follows says so unasked, under an era of this coordinator.
-    HeldAhead { origin: Origin, job: JobId, era: u64, held: Held },
+    HeldAhead { origin: Origin, job: JobId, era: u64, answer: &'e Testimony },
     /// A member says which contents it has.
     Compared { from: NodeId, job: JobId, round: u64, holdings: Vec<Holding> },
     /// A member has promised to take no new batch of a publisher, and says which ones it has.

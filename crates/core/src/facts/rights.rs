@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cortado_catalog::State;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{CatalogRequest, Name, NameId};
+use cortado_protocol::catalog::{Name, NameId, Transaction};
 use cortado_protocol::client::ClientError;
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_rights::{Access, Kind, Principal, Rights, Target};
@@ -50,9 +50,8 @@ impl Facts {
     pub(crate) fn check_commit(
         &self,
         caller: &Caller,
-        request: &CatalogRequest,
+        transaction: &Transaction,
     ) -> Result<(), ClientError> {
-        let CatalogRequest::Transact(transaction) = request else { return Ok(()) };
         // The catalog itself refuses the streams of other keepers.
         let check = |job| self.check_right(caller, (job, &caller.name), (Right::Change, Need::Own));
         transaction.appended().try_for_each(check)

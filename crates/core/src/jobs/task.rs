@@ -24,6 +24,7 @@ use cortado_stream::{SchemaSet, StreamPlan, map_carrying};
 
 use self::batches::LoggedBatches;
 pub use self::blocks::BlockReading;
+pub(crate) use self::blocks::FoundBlock;
 pub use self::finish::Ending;
 use self::finish::summarise;
 pub(crate) use self::planning::{PlanKey, Text};
@@ -246,6 +247,7 @@ impl Task {
                 payload.len() <= TINY_BYTES && !schemas.has_schemas()
             }
             Self::Shards(task) => task.is_tiny(),
+            Self::Blocks(reading) => reading.is_tiny(),
             Self::Stream(_, StreamTask::Views(task))
                 if let ViewTask::Absorb(absorbing) = &**task =>
             {

@@ -16,13 +16,26 @@ use crate::tables::blocks;
 use crate::tables::collector::Collection;
 use crate::tables::upkeep::Duty;
 
+/// The upkeep that belongs to no job goes by these ids.
+const COLLECTOR: JobId = JobId(0);
+const WRITE_BACK: JobId = JobId(1);
+
 impl Core {
     pub(super) fn on_block_request(&mut self, ticket: u64, caller: Caller, request: BlockRequest) {
-        let BlockRequest::Put { part, slots, number, bytes } = request else {
-            let asked = Asked { caller, request: ClientRequest::Blocks(request) };
-            return self.fetching.begin(&self.facts, &mut self.out, ticket, asked);
-        };
-        self.store_for(ticket, blocks::entry(&self.facts, &caller, (part, slots), number, bytes));
+        match request {
+            BlockRequest::Put { part, slots, number, bytes } => {
+                let entry = blocks::entry(&self.facts, &caller, (part, slots), number, bytes);
+                self.store_for(ticket, entry);
+            }
+            BlockRequest::WriteBack(part) => match self.write_back.entry(&self.facts, part) {
+                Some(entry) => self.replicate(entry, Asker::Block(ticket)),
+                None => self.out.reply(ticket, ClientResponse::Accepted),
+            },
+            BlockRequest::Read(_) => {
+                let asked = Asked { caller, request: ClientRequest::Blocks(request) };
+                self.fetching.begin(&self.facts, &mut self.out, ticket, asked);
+            }
+        }
     }
 
     pub(super) fn on_entry_request(&mut self, ticket: u64, caller: Caller, request: EntryRequest) {
@@ -52,13 +65,23 @@ impl Core {
         }
     }
 
+    fn write_blocks_back(&mut self) {
+        let (mut entries, change) = self.write_back.look(&self.facts);
+        entries.retain(|entry| !self.replicator.has(entry.head.key));
+        entries.into_iter().for_each(|entry| self.replicate(entry, Asker::Nobody));
+        if let Some(change) = change {
+            self.keep_up(WRITE_BACK, Duty::Change(change));
+        }
+    }
+
     pub(super) fn tick_blocks(&mut self) {
+        self.write_blocks_back();
         self.reassembly.tick(self.facts.now);
         self.fetching.tick(&self.facts, &mut self.out);
         let Some(Collection { parts, change }) = self.collector.look(&self.facts) else { return };
         self.collect(&parts);
         if let Some(change) = change {
-            self.keep_up(JobId::default(), Duty::Change(change));
+            self.keep_up(COLLECTOR, Duty::Change(change));
         }
     }
 }

@@ -67,6 +67,15 @@ impl Core {
         self.advance_catalog();
     }
 
+    /// With peers, nothing keeps the second file up to date, so it is left blank.
+    pub(super) fn encode_catalog(&mut self, file: StateFile) -> (usize, Bytes) {
+        if file == StateFile::CatalogCopy && self.facts.expected_members() > 1 {
+            self.state_files.forget_journal(file);
+            return (0, Replica::new(self.facts.config.node).file());
+        }
+        self.facts.catalog.next_write(self.state_files.journal(file))
+    }
+
     fn save_catalog(&mut self, file: StateFile) {
         self.state_files.save(file, Some(Then::CatalogSaved(file)));
     }
@@ -84,13 +93,14 @@ impl Core {
             CatalogRequest::Read { may_lag, .. } if self.reads_own_copy(may_lag) => {
                 return self.on_catalog_ready(Waiter::Client(ticket, caller, request));
             }
+            CatalogRequest::Room => return self.out.reply(ticket, requests::room(&self.facts)),
             CatalogRequest::Recover if !is_wanted => {
                 return self.out.reply(ticket, requests::not_begun());
             }
             CatalogRequest::Recover => self.facts.catalog.recover(&surroundings::view(&self.facts)),
             _ => {}
         }
-        if let Err(refused) = self.facts.check_commit(&caller, &request) {
+        if let Err(refused) = requests::check(&self.facts, &caller, &request) {
             return self.out.reply(ticket, ClientResponse::Error(refused));
         }
         let change = requests::change(&self.facts, &caller, &request);
@@ -199,7 +209,7 @@ impl Core {
     fn on_catalog_ready(&mut self, waiter: Waiter) {
         let Some(state) = self.facts.catalog.state() else { return };
         match waiter {
-            Waiter::Client(ticket, _, CatalogRequest::Transact(asked))
+            Waiter::Client(ticket, _, CatalogRequest::Transact(asked, _))
                 if state.is_queued(&asked) =>
             {
                 self.waiters.queue(&self.facts, ticket, asked)

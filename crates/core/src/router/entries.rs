@@ -219,6 +219,7 @@ impl Core {
     /// An entry is on W nodes. It is this node's `own` if it wrote it as a coordinator.
     pub(super) fn on_acknowledged(&mut self, entry: &Entry, own: bool) {
         let key = entry.head.key;
+        self.write_back.on_stored(&self.facts, key.job);
         if let Some(says) = job_entry(entry) {
             let Facts { jobs, ledger, now, wall_ms, .. } = &mut self.facts;
             let is_over = ledger.is_about_over(key.job, &says);

@@ -122,6 +122,7 @@ impl Core {
             }
             Then::DropRetired(job) => self.on_floors_saved(job),
             Then::Purge(job, to) => self.purge(job, to),
+            Then::Erase(erasure) => self.erase(erasure),
             Then::RosterWritten(members) => self.roster_written(members),
             Then::CatalogSaved(file) => self.catalog_saved(file),
             Then::BeginRefill => self.begin_refill(),

@@ -44,6 +44,13 @@ impl Core {
         self.links.resume(peer)
     }
 
+    /// Whether its catalog lists a part, and leaves the blocks to the logs.
+    #[must_use]
+    pub fn lists_as_logged(&self, part: JobId) -> bool {
+        self.facts.inline_block(part).is_none()
+            && self.facts.catalog.state().is_some_and(|state| state.parts().any(|own| own == part))
+    }
+
     /// The members of its roster that are not out.
     pub fn counted_members(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.facts.roster.known()

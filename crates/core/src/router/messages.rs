@@ -3,14 +3,13 @@
 use bytes::Bytes;
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{NodeId, frame};
-use cortado_stream::Cut;
 
 use super::Core;
 use crate::coordinator::Event;
 use crate::jobs::purpose::{Asked, Fetch};
 use crate::storage::handoff::{self, Have};
 use crate::storage::state_files::Question;
-use crate::streams::holdings::{self, Held};
+use crate::streams::holdings;
 use crate::streams::retention::Promised;
 
 impl Core {
@@ -104,11 +103,7 @@ impl Core {
                 self.forwarding.note_era(from, job, era);
                 holdings::say_held(&self.facts, &mut self.out, from, job, round);
             }
-            PeerMessage::Held { job, round, ends, retired_ms } => {
-                let held = Held { ends: Cut::from_iter(ends), retired_ms };
-                let mark = frame::from_postcard(&tail).ok();
-                self.tell_streams(Event::Held { from, job, round, held, mark });
-            }
+            PeerMessage::Held { job, round } => self.on_held(from, job, round, &tail),
             PeerMessage::Compare { job, round, asked } => {
                 self.out.send(from, holdings::compared(&self.facts, job, round, &asked));
             }

@@ -211,9 +211,7 @@ impl Core {
             StateFile::Peers => facts.peers.encode(),
             StateFile::Map => frame::to_postcard(&facts.map),
             StateFile::Marks => self.disk_statuses.encode(),
-            StateFile::Catalog | StateFile::CatalogCopy => {
-                return self.facts.catalog.next_write(self.state_files.journal(file));
-            }
+            StateFile::Catalog | StateFile::CatalogCopy => return self.encode_catalog(file),
             StateFile::Retention => facts.retention.encode(),
             StateFile::Access => frame::to_postcard(&facts.access),
             StateFile::Crashes => frame::to_postcard(&self.crashes.open()),

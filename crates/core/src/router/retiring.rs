@@ -12,7 +12,7 @@ use super::Core;
 use crate::coordinator::Event;
 use crate::effect::{Effect, StateFile};
 use crate::facts::Facts;
-use crate::storage::state_files::{Question, Then};
+use crate::storage::state_files::{Erasure, Question, Then};
 use crate::streams::purge::Purged;
 
 /// With more publishers in its log, nothing of a stream stays for readers.
@@ -147,9 +147,20 @@ impl Core {
     }
 
     pub(super) fn on_purged(&mut self, ticket: u64) {
-        if let Some((job, (to, before_ms))) = self.facts.retention.end_purge(ticket) {
-            self.out.send(to, PeerMessage::Purged { job, before_ms });
+        if let Some((job, (coordinator, before_ms))) = self.facts.retention.end_purge(ticket) {
+            let has_commits = self.facts.catalog.state().is_some_and(|state| state.purged() > 0);
+            let left = if has_commits { Erasure::WRITES } else { &[] };
+            self.erase(Erasure { job, coordinator, before_ms, left });
         }
+    }
+
+    pub(super) fn erase(&mut self, erasure: Erasure) {
+        let Erasure { job, coordinator, before_ms, left } = erasure;
+        let Some((file, left)) = left.split_first() else {
+            return self.out.send(coordinator, PeerMessage::Purged { job, before_ms });
+        };
+        self.state_files.forget_journal(*file);
+        self.state_files.save(*file, Some(Then::Erase(Erasure { left, ..erasure })));
     }
 
     fn drop_retired(&mut self, job: JobId, floors: &Floors) {

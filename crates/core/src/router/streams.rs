@@ -1,16 +1,15 @@
 //! Streams: their coordinator, and the clients that ask about them.
 
-use cortado_protocol::JobId;
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::rights::Caller;
 use cortado_protocol::stream::StreamRequest;
+use cortado_protocol::{JobId, NodeId, frame};
 
 use super::Core;
 use crate::clients::answers;
 use crate::coordinator::{Answer, Event, Next};
 use crate::jobs::purpose::{Asked, Origin};
 use crate::storage::replicate::Asker;
-use crate::streams::holdings::Held;
 
 impl Core {
     /// Passes an event to the coordinator of streams, and carries out what it returns.
@@ -22,10 +21,17 @@ impl Core {
         }
     }
 
+    /// A member answers at the read barrier.
+    pub(super) fn on_held(&mut self, from: NodeId, job: JobId, round: u64, tail: &[u8]) {
+        if let Ok(answer) = frame::from_postcard(tail) {
+            self.tell_streams(Event::Held { from, job, round, answer: &answer });
+        }
+    }
+
     /// The tail of a request may say what its entry node holds of the stream.
     pub(super) fn on_held_ahead(&mut self, origin: Origin, job: Option<JobId>, tail: &[u8]) {
-        if let Some((job, (era, held))) = job.zip(Held::said_ahead(tail)) {
-            self.tell_streams(Event::HeldAhead { origin, job, era, held });
+        if let Some((job, (era, answer))) = job.zip(frame::from_postcard(tail).ok()) {
+            self.tell_streams(Event::HeldAhead { origin, job, era, answer: &answer });
         }
     }
 

@@ -37,7 +37,8 @@ pub(crate) fn entry(
     if moved || !(over || frozen || expiring) {
         // A moved entry may be lost with the job, or the seal of its publisher may leave it out. It is
         // stored without an answer, because the sender might count the answer for a new batch.
-        return Some(Offered { from, entry, bytes, moved, unanswered: expiring || frozen });
+        let (unanswered, is_inline) = (expiring || frozen, facts.has_inline(key));
+        return Some(Offered { from, entry, bytes, moved, unanswered, is_inline });
     }
     if frozen && !over {
         // The coordinator may not know of the promise, because another coordinator asked for it.
@@ -129,7 +130,14 @@ pub(crate) fn manifest(
     let has_it = job.is_load() && facts.jobs.is_done(job);
     let holds_spec = facts.jobs.get(job).is_some_and(JobLog::holds_spec);
     let needed = (coordinates || holds || holds_spec) && !has_it;
-    (done && needed).then_some(Offered { from, entry, bytes, moved: true, unanswered: true })
+    (done && needed).then_some(Offered {
+        from,
+        entry,
+        bytes,
+        moved: true,
+        unanswered: true,
+        is_inline: false,
+    })
 }
 
 /// Sends the job's coordinator the reason why this node refuses a batch, unless it was `told` already:

@@ -100,6 +100,8 @@ pub(crate) struct Offered {
     pub(crate) moved: bool,
     /// Whether no node waits for the answer that it is stored.
     pub(crate) unanswered: bool,
+    /// Whether the catalog has its content inline. It is acknowledged and small, so it may use the disk's reserve.
+    pub(crate) is_inline: bool,
 }
 
 /// The result of offering an entry.
@@ -499,7 +501,7 @@ impl Ledger {
 
     /// Stores an entry, and answers once it is durable.
     pub(crate) fn store(&mut self, config: &Config, out: &mut Outbox, offered: Offered) -> Taken {
-        let Offered { from, entry, bytes, moved, unanswered } = offered;
+        let Offered { from, entry, bytes, moved, unanswered, is_inline } = offered;
         let (key, slots) = (entry.head.key, entry.head.slots);
         if self.is_complete(&key) {
             out.send(from, PeerMessage::NotStored { key, reason: NotStored::Ended });
@@ -533,10 +535,12 @@ impl Ledger {
                 return Taken::Refused(NotStored::Conflict);
             }
             Comparison::Known => {}
-            Comparison::New(fresh) if fresh == slots => self.append(out, &entry, bytes, moved),
+            Comparison::New(fresh) if fresh == slots => {
+                self.append(out, &entry, bytes, moved, is_inline)
+            }
             Comparison::New(fresh) => {
                 let entry = entry.restrict(fresh);
-                self.append(out, &entry, entry.encode(), moved);
+                self.append(out, &entry, entry.encode(), moved, is_inline);
             }
         }
         if !unanswered {
@@ -545,15 +549,23 @@ impl Ledger {
         if matches!(compared, Comparison::New(_)) { Taken::New } else { Taken::Nothing }
     }
 
-    fn append(&mut self, out: &mut Outbox, entry: &Entry, bytes: Bytes, moved: bool) {
+    fn append(
+        &mut self,
+        out: &mut Outbox,
+        entry: &Entry,
+        bytes: Bytes,
+        moved: bool,
+        is_inline: bool,
+    ) {
         let head: &EntryHead = &entry.head;
         let key = head.key;
         // Coordinators need it, and it is small. A result may be larger than the reserve.
         let is_large =
             key.edge == Edge::RESULT && key.number >= RESERVED_CHUNKS && bytes.len() > CHUNK_BYTES;
-        let reserved = !is_large
-            && !key.edge.is_part()
-            && (!key.edge.is_upload() || head.slots == SlotSet::META);
+        let reserved = is_inline
+            || !is_large
+                && !key.edge.is_part()
+                && (!key.edge.is_upload() || head.slots == SlotSet::META);
         let fresh = if moved || !key.edge.is_upload() { 0 } else { bytes.len() };
         let ticket = log(out, &key, reserved, bytes);
         self.edge_of(key).insert(head, Location::Pending(ticket));

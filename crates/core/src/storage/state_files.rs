@@ -36,6 +36,8 @@ pub(crate) enum Then {
     DropRetired(JobId),
     /// The floors of a stream are on disk: purge the log for this coordinator.
     Purge(JobId, NodeId),
+    /// Go on with the erasure of the catalog's files.
+    Erase(Erasure),
     /// The roster is on disk with these members.
     RosterWritten(BTreeMap<NodeId, u64>),
     /// Ask the members for their proofs: this node's recovery is on disk.
@@ -50,6 +52,22 @@ pub(crate) enum Then {
     TellRoster,
     /// Tell a member that the fact with this number, for which a client waits, is on this disk.
     SayKept { to: NodeId, number: u64 },
+}
+
+/// The end of a vacuum at this node. The files of the catalog have had the events of small commits, and two checkpoints erase
+/// what a file has had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Erasure {
+    pub(crate) job: JobId,
+    pub(crate) coordinator: NodeId,
+    pub(crate) before_ms: i64,
+    /// The files to write, in this order.
+    pub(crate) left: &'static [StateFile],
+}
+
+impl Erasure {
+    pub(crate) const WRITES: &[StateFile] =
+        &[StateFile::Catalog, StateFile::Catalog, StateFile::CatalogCopy, StateFile::CatalogCopy];
 }
 
 /// What a coordinator asks of a publisher that it wants to seal.
@@ -98,9 +116,14 @@ impl StateFiles {
     /// What the next write of a file of the catalog may build on. The shell may skip a write that is under way.
     pub(crate) fn journal(&mut self, file: StateFile) -> &mut Journal {
         if self.is_under_way(file) {
-            self.journals.remove(&file);
+            self.forget_journal(file);
         }
         self.journals.get_or_default(file)
+    }
+
+    /// Makes the next write of a file of the catalog a checkpoint.
+    pub(crate) fn forget_journal(&mut self, file: StateFile) {
+        self.journals.remove(&file);
     }
 
     /// Passes a file that is due to the shell.

@@ -1,6 +1,7 @@
-//! What a member tells a stream's coordinator about the batches that it holds.
+//! What a member tells a stream's coordinator about the batches that it holds, and about the commits that it knows of.
 
 use bytes::Bytes;
+use cortado_catalog::{Commits, Witness};
 use cortado_protocol::peer::PeerMessage;
 use cortado_protocol::{Coverage, Edge, JobId, NodeId, frame};
 use cortado_stream::Cut;
@@ -10,7 +11,7 @@ use crate::facts::Facts;
 use crate::outbox::Outbox;
 
 /// What members hold of a stream.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Held {
     /// For each publisher, the number behind its last batch.
     pub ends: Cut,
@@ -19,9 +20,7 @@ pub struct Held {
 }
 
 impl Held {
-    /// What this node holds.
-    #[must_use]
-    pub fn here(facts: &Facts, job: JobId) -> Self {
+    fn here(facts: &Facts, job: JobId) -> Self {
         let ends = facts.ledger.edges(job, Edge::is_publisher).map(|(edge, held)| {
             // The coordinator knows where a statement ends, once its first batch has committed it.
             let meta = held.meta();
@@ -30,16 +29,10 @@ impl Held {
         let retired_ms = facts.retention.floors(job).map(|floors| floors.before_ms);
         Self { ends: ends.collect(), retired_ms }
     }
-
-    /// Reads what a member has said ahead, with the era that it names.
-    pub(crate) fn said_ahead(tail: &[u8]) -> Option<(u64, Self)> {
-        let (era, ends, retired_ms): (_, Vec<_>, _) = frame::from_postcard(tail).ok()?;
-        Some((era, Self { ends: Cut::from_iter(ends), retired_ms }))
-    }
 }
 
-/// The tail of [`PeerMessage::Held`]. Between two answers with the same mark, a member has handed no summary off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Between two answers with the same mark, a member has handed no summary off.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandoffMark {
     /// The member's process.
     pub boot: u64,
@@ -55,11 +48,59 @@ impl HandoffMark {
     }
 }
 
+/// A member's answer at the read barrier.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Testimony {
+    /// Its batches.
+    pub held: Held,
+    /// Its handoffs.
+    pub mark: HandoffMark,
+    /// Whether it knows that statements may have written to the stream.
+    pub has_outbox: bool,
+    /// What its catalog knows of these.
+    pub witness: Option<Witness>,
+}
+
+impl Testimony {
+    /// That of this node.
+    #[must_use]
+    pub fn here(facts: &Facts, job: JobId) -> Self {
+        Self {
+            held: Held::here(facts, job),
+            mark: HandoffMark::here(facts),
+            has_outbox: facts.jobs.stream(job).publishers.keys().any(|edge| edge.is_outbox()),
+            witness: facts.catalog.witness(job),
+        }
+    }
+}
+
+/// What some answers say of the commits that write to a stream. Such a commit may be acknowledged before any member has its batch.
+#[derive(Default)]
+pub struct Evidence {
+    has_outbox: bool,
+    witnesses: Vec<Witness>,
+}
+
+impl Evidence {
+    /// Takes an answer. A member that does not know of its loss yet may still speak under its old voter id.
+    pub fn add(&mut self, facts: &Facts, from: NodeId, answer: &Testimony) {
+        self.has_outbox |= answer.has_outbox;
+        self.witnesses.extend(answer.witness.filter(|_| !facts.peers.lost().contains(&from)));
+    }
+
+    /// All that were acknowledged before the answers of a read quorum; `None` if too few voters are among these. The publisher of an
+    /// outbox is on W disks before its first commit, so a stream without statements needs no catalog.
+    #[must_use]
+    pub fn commits(&self, facts: &Facts) -> Option<Commits> {
+        let seen = facts.catalog.commits_seen_by(&self.witnesses);
+        seen.or_else(|| (!self.has_outbox).then(Commits::default))
+    }
+}
+
 /// Answers [`PeerMessage::AskHeld`].
 pub(crate) fn say_held(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId, round: u64) {
-    let (ends, retired_ms) = prepare_answer(facts, out, to, job);
-    let held = PeerMessage::Held { job, round, ends, retired_ms };
-    out.send_with(to, held, frame::to_postcard(&HandoffMark::here(facts)));
+    let answer = frame::to_postcard(&prepare_answer(facts, out, to, job));
+    out.send_with(to, PeerMessage::Held { job, round }, answer);
 }
 
 /// The tail of a [`PeerMessage::Ask`] that answers the question which would follow it.
@@ -70,22 +111,15 @@ pub(crate) fn say_ahead(
     job: JobId,
     era: u64,
 ) -> Bytes {
-    let (ends, retired_ms) = prepare_answer(facts, out, to, job);
-    frame::to_postcard(&(era, ends, retired_ms))
+    frame::to_postcard(&(era, prepare_answer(facts, out, to, job)))
 }
 
-/// The fields of an answer. A promise that this node has made to another coordinator goes before them.
-fn prepare_answer(
-    facts: &Facts,
-    out: &mut Outbox,
-    to: NodeId,
-    job: JobId,
-) -> (Vec<(Edge, u64)>, Option<i64>) {
+/// A promise that this node has made to another coordinator goes before the answer.
+fn prepare_answer(facts: &Facts, out: &mut Outbox, to: NodeId, job: JobId) -> Testimony {
     if let Some(promise) = facts.retention.unfinished(job, to).filter(|_| to != facts.config.node) {
         out.send(to, promise);
     }
-    let Held { ends, retired_ms } = Held::here(facts, job);
-    (ends.edges().collect(), retired_ms)
+    Testimony::here(facts, job)
 }
 
 /// The answer to [`PeerMessage::Compare`].

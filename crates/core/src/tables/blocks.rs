@@ -1,4 +1,4 @@
-//! Answers requests about the blocks of parts from this node's log.
+//! Answers requests about the blocks of parts from this node's log and its catalog.
 
 use bytes::Bytes;
 use cortado_engine::blocks::{StoredBatch, in_memory};
@@ -12,7 +12,7 @@ use cortado_protocol::{JobId, SlotSet, client_key};
 
 use crate::facts::Facts;
 use crate::jobs::purpose::{Origin, Purpose};
-use crate::jobs::task::{BlockReading, Task, TaskOutput};
+use crate::jobs::task::{BlockReading, FoundBlock, Task, TaskOutput};
 use crate::outbox::Outbox;
 use crate::storage::record::block_entry;
 
@@ -27,14 +27,13 @@ fn only_owner(caller: &Caller) -> Option<u64> {
 }
 
 /// Checks a block that a client sends.
-pub(crate) fn entry(
-    facts: &Facts,
+pub(super) fn check(
     caller: &Caller,
     (part, slots): (JobId, u8),
     number: u64,
-    bytes: Bytes,
-) -> Result<Entry, ClientError> {
-    let owner = StoredBatch::open(&in_memory(&bytes)).ok().map(|batch| batch.owner);
+    bytes: &Bytes,
+) -> Result<(), ClientError> {
+    let owner = StoredBatch::open(&in_memory(bytes)).ok().map(|batch| batch.owner);
     if owner.is_none()
         || !part.is_written()
         || number >= BATCHES
@@ -45,11 +44,27 @@ pub(crate) fn entry(
     if only_owner(caller).is_some_and(|own| Some(own) != owner) {
         return Err(ClientError::forbidden("the block belongs to another client"));
     }
+    Ok(())
+}
+
+pub(super) fn entry_of((part, slots): (JobId, u8), number: u64, bytes: Bytes) -> Entry {
+    block_entry(EntryKey { job: part, edge: Edge::table(0), number }, slots, bytes)
+}
+
+/// The entry for a block that a client sends, if it can be stored.
+pub(crate) fn entry(
+    facts: &Facts,
+    caller: &Caller,
+    (part, slots): (JobId, u8),
+    number: u64,
+    bytes: Bytes,
+) -> Result<Entry, ClientError> {
+    check(caller, (part, slots), number, &bytes)?;
     if facts.catalog.state().is_none_or(|state| part.version() > state.version() + VERSIONS_AHEAD) {
         return Err(ClientError::unavailable("the catalog of this node is behind"));
     }
     facts.replicas_suffice()?;
-    Ok(block_entry(EntryKey { job: part, edge: Edge::table(0), number }, slots, bytes))
+    Ok(entry_of((part, slots), number, bytes))
 }
 
 /// Reads those of the wanted blocks that are here, if the first one is.
@@ -60,21 +75,28 @@ pub(crate) fn serve(
     caller: &Caller,
     wanted: Vec<Wanted>,
 ) {
-    let first = wanted.first().and_then(|blocks| Some((blocks.part, blocks.first()?.0)));
-    let located = |(at, blocks): (usize, &Wanted)| {
-        let (slots, coverage) = (SlotSet::first(SLOTS), blocks.numbers.clone());
-        let wanted = EdgeCoverage { edge: Edge::table(0), slots, coverage };
-        facts.ledger.located(blocks.part, &wanted).into_iter().map(move |located| (at, located))
-    };
+    let first = wanted.first().and_then(|blocks| Some((0, blocks.first()?.0)));
     let of_parts = wanted.iter().enumerate().filter(|(_, blocks)| blocks.part.is_part());
-    let blocks = Vec::from_iter(of_parts.flat_map(located).take(BLOCKS));
-    if blocks.first().map(|(_, (key, ..))| (key.job, key.number)) != first {
+    let found = of_parts
+        .flat_map(|(at, blocks)| find(facts, blocks).into_iter().map(move |block| (at, block)));
+    let blocks = Vec::from_iter(found.take(BLOCKS));
+    if blocks.first().map(|(at, block)| (*at, block.number())) != first {
         return on_read(out, origin, TaskOutput::Unreadable(Vec::new()));
     }
     out.run(
         Task::Blocks(BlockReading { owner: only_owner(caller), wanted, blocks }),
         Purpose::Blocks(origin),
     );
+}
+
+fn find(facts: &Facts, Wanted { part, numbers, .. }: &Wanted) -> Vec<FoundBlock> {
+    let (slots, coverage) = (SlotSet::first(SLOTS), numbers.clone());
+    let logged =
+        facts.ledger.located(*part, &EdgeCoverage { edge: Edge::table(0), slots, coverage });
+    match facts.inline_block(*part).filter(|_| logged.is_empty() && numbers.contains(0)) {
+        Some(block) => vec![FoundBlock::Inline(block.bytes.clone())],
+        None => logged.into_iter().map(FoundBlock::Logged).collect(),
+    }
 }
 
 pub(crate) fn on_read(out: &mut Outbox, origin: Origin, output: TaskOutput) {

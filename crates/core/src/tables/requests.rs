@@ -4,12 +4,14 @@ use cortado_catalog::{Change, Conflict, State};
 use cortado_engine::sql::{HIDDEN, SqlState};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    CatalogRequest, Commit, Listing, Name, NameId, Note, Objects, RIGHTS, Transaction, schema_of,
+    CatalogRequest, Commit, InlineBlocks, Listing, Name, NameId, Note, Objects, RIGHTS,
+    Transaction, schema_of,
 };
 use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::rights::{Caller, Right, Role};
 use cortado_protocol::table::LoadId;
 
+use super::inline;
 use crate::facts::Facts;
 
 /// The answer to a client that goes on without the catalog.
@@ -26,19 +28,38 @@ pub(crate) fn not_begun() -> ClientResponse {
     )
 }
 
+/// The answer to [`CatalogRequest::Room`].
+pub(crate) fn room(facts: &Facts) -> ClientResponse {
+    ClientResponse::Room(inline::room(facts))
+}
+
+/// Checks what the catalog itself can't know of a request.
+pub(crate) fn check(
+    facts: &Facts,
+    caller: &Caller,
+    request: &CatalogRequest,
+) -> Result<(), ClientError> {
+    let CatalogRequest::Transact(transaction, blocks) = request else { return Ok(()) };
+    facts.check_commit(caller, transaction)?;
+    inline::check(caller, blocks)
+}
+
 /// The change of a request that needs no read before it.
 pub(crate) fn change(facts: &Facts, caller: &Caller, request: &CatalogRequest) -> Option<Change> {
     let client = (caller.role != Role::Admin).then(|| caller.name.clone());
     let signed = |note: &Note| note.signed(&caller.name, facts.wall_ms);
-    let transact = |mut transaction: Box<Transaction>, client| {
+    let transact = |mut transaction: Box<Transaction>, blocks: InlineBlocks| {
         if transaction.notes.is_empty() {
             transaction.notes = implied_notes(facts.catalog.state(), &transaction.commit);
         }
         transaction.notes.iter_mut().for_each(|note| *note = signed(note));
-        Change::Transact { transaction, client }
+        match blocks.is_empty() {
+            true => Change::Transact { transaction, client },
+            false => Change::TransactInline { transaction, client, blocks },
+        }
     };
     match request {
-        CatalogRequest::Transact(transaction) => Some(transact(transaction.clone(), client)),
+        CatalogRequest::Transact(asked, blocks) => Some(transact(asked.clone(), blocks.clone())),
         CatalogRequest::Note(note) => Some(Change::Note(Box::new(signed(note)))),
         CatalogRequest::Hold(lease) => Some(Change::Hold(*lease)),
         _ => None,
@@ -97,8 +118,10 @@ pub(crate) fn answer(
                 ..with_outboxes(state, caller, objects)
             }));
         }
-        CatalogRequest::Transact(transaction) => return Ok(decided(state, transaction)),
-        CatalogRequest::Recover | CatalogRequest::Hold(_) => return Ok(ClientResponse::Accepted),
+        CatalogRequest::Transact(transaction, _) => return Ok(decided(state, transaction)),
+        CatalogRequest::Recover | CatalogRequest::Hold(_) | CatalogRequest::Room => {
+            return Ok(ClientResponse::Accepted);
+        }
         CatalogRequest::Notes(from) => {
             return Ok(ClientResponse::Notes(state.notes(*from as usize)));
         }

@@ -11,7 +11,7 @@ use cortado_engine::MaxRejects;
 use cortado_engine::sql::Statement;
 use cortado_protocol::rights::{Caller, Right};
 use cortado_sdk::Error;
-use cortado_session::{Answer, Options, Script, Session, lock};
+use cortado_session::{Answer, Keeping, Options, Script, Session, lock};
 use tokio::sync::oneshot;
 
 use super::abandoned;
@@ -88,8 +88,11 @@ impl Running {
         let dataset = self.choices.dataset.clone();
         let mut session =
             session_of(&self.site, &self.caller, Paths::Datasets(dataset), &self.permit, options)?
-                .keeping(self.choices.keep.unwrap_or(true))
-                .keeping_look_ups(self.choices.keep == Some(true))
+                .keeping(match self.choices.keep {
+                    None => Keeping::Queries,
+                    Some(true) => Keeping::LookUps,
+                    Some(false) => Keeping::Nothing,
+                })
                 .without_receipts()
                 .rejecting(self.max_rejects)
                 .idempotent(self.idempotency_key.clone());

@@ -37,13 +37,14 @@ fn each_content_outlasts_a_crash_also_after_a_failed_sync() {
 }
 
 #[test]
-fn any_part_of_the_sectors_of_a_write_leaves_the_old_content() {
+fn a_write_that_lacks_a_sector_of_its_content_leaves_the_old_one() {
     let storage = Arc::new(MemStorage::new());
     let (mut file, mut old) = (file_in(&storage), vec![0; 700]);
     file.write(&old).unwrap();
     let whole = [1_900, 600, 1_000, 1_900, 100].map(|len| (false, len));
     let mixed = [(true, 9), (true, 600), (true, 1), (false, 2_400), (true, 5), (true, 700)];
-    for (byte, (appends, len)) in (1..).zip(whole.into_iter().chain(mixed)) {
+    let shorter = [(false, 1), (false, 1), (true, 1), (true, 1), (true, 1), (true, 1), (false, 2)];
+    for (byte, (appends, len)) in (1..).zip(whole.into_iter().chain(mixed).chain(shorter)) {
         let offset = if appends { old.len() } else { 0 };
         let (before, new) = (crashed(&storage), [&old[..offset], &vec![byte; len]].concat());
         file.write_from(offset, &new[offset..]).unwrap();
@@ -51,12 +52,15 @@ fn any_part_of_the_sectors_of_a_write_leaves_the_old_content() {
         let (from, to) = (image(&before), image(&storage));
         let differs = |at: &usize| from[*at..][..SECTOR] != to[*at..][..SECTOR];
         let changed = Vec::from_iter((0..to.len()).step_by(SECTOR).filter(differs));
+        let has_content = changed.iter().map(|at| to[at + 4..][..8] != [0xff; 8]);
+        let content = has_content.enumerate().map(|(bit, has)| u32::from(has) << bit).sum::<u32>();
         for kept in 0..(1 << changed.len()) - 1 {
             let torn = crashed(&before);
             for (_, at) in changed.iter().enumerate().filter(|(bit, _)| kept >> bit & 1 == 1) {
                 torn.write_at(FILE, *at as u64, &to[*at..][..SECTOR]).unwrap();
             }
-            assert_eq!(file_in(&torn).read().unwrap().as_ref(), Some(&old), "{kept:b}");
+            let expected = if kept & content == content { &new } else { &old };
+            assert_eq!(file_in(&torn).read().unwrap().as_ref(), Some(expected), "{kept:b}");
         }
         old = new;
     }
@@ -118,4 +122,18 @@ fn appends_outlast_failed_syncs_and_the_end_of_a_half() {
         content.extend([byte; 5_000]);
         assert_eq!(file_in(&crashed(&storage)).read().unwrap().as_ref(), Some(&content));
     }
+}
+
+#[test]
+fn two_writes_erase_an_earlier_content() {
+    let storage = Arc::new(MemStorage::new());
+    let mut file = file_in(&storage);
+    file.write(&b"secret".repeat(500)).unwrap();
+    for at in [3_000, 3_006, 3_012] {
+        file.write_from(at, b"secret").unwrap();
+    }
+    file.write(b"new").unwrap();
+    file.write_from(3, b"er").unwrap();
+    assert!(!image(&storage).windows(6).any(|bytes| bytes == b"secret"));
+    assert_eq!(file_in(&crashed(&storage)).read().unwrap().unwrap(), b"newer");
 }

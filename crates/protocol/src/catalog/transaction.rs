@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::commit::Commit;
@@ -117,6 +118,18 @@ pub enum StreamEdit {
         fence: Fence,
     },
 }
+
+/// The only block of a small part. It is part of its commit, and so takes no sync of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InlineBlock {
+    /// The slots of its part.
+    pub slots: u8,
+    /// The block.
+    pub bytes: Bytes,
+}
+
+/// Such blocks, by their parts.
+pub type InlineBlocks = BTreeMap<JobId, InlineBlock>;
 
 /// Changes of tables and streams that take effect together or not at all. Sending it again is harmless.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

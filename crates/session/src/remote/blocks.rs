@@ -22,6 +22,8 @@ use crate::shared::BlockCache;
 pub(crate) const PUT_BYTES: usize = cortado_protocol::limits::HEAD_BYTES - 1_024;
 /// Blocks that are stored at the same time: large ones, and small ones, which then share a sync.
 const AT_ONCE: [usize; 2] = [4, 16];
+/// Inline blocks that are written back at the same time.
+const WRITTEN_BACK: usize = 64;
 /// Fetched blocks beyond these bytes go to a temporary file.
 const MEMORY_BYTES: u64 = 8 << 20;
 /// Most parts that one request names.
@@ -34,11 +36,23 @@ pub(crate) async fn put(port: &dyn Port, slots: u8, blocks: Blocks) -> Result<()
     let blocks = Vec::from_iter(blocks.into_iter().flat_map(numbered));
     let are_small = blocks.iter().map(|(_, (_, block))| block.len()).sum::<usize>() <= PUT_BYTES;
     let stored = stream::iter(blocks).map(|(part, (number, block))| async move {
-        let bytes = block.read().map_err(|error| Error::ended(error.to_string()))?;
-        let put = BlockRequest::Put { part, slots, number, bytes };
+        let put = BlockRequest::Put { part, slots, number, bytes: bytes_of(&block)? };
         port.ask(ClientRequest::Blocks(put)).await.map(drop)
     });
     stored.buffer_unordered(AT_ONCE[usize::from(are_small)]).try_collect().await
+}
+
+pub(crate) fn bytes_of(block: &Block) -> Result<Bytes, Error> {
+    block.read().map_err(|error| Error::ended(error.to_string()))
+}
+
+/// Returns once those of some parts that are inline are on W disks.
+pub(crate) async fn write_back(port: &dyn Port, mut parts: Vec<JobId>) -> Result<(), Error> {
+    parts.retain(|part| part.is_written());
+    let stored = stream::iter(parts).map(|part| async move {
+        port.ask(ClientRequest::Blocks(BlockRequest::WriteBack(part))).await.map(drop)
+    });
+    stored.buffer_unordered(WRITTEN_BACK).try_collect().await
 }
 
 /// The blocks that a plan reads, of which this process has its `own`.

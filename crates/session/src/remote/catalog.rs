@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cortado_engine::sql::SqlState;
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{Access, Footprint, Keys, Transaction};
+use cortado_protocol::catalog::{Access, Footprint, InlineBlocks, Keys, Transaction};
 use cortado_protocol::catalog::{CatalogRequest, Commit, Fate, Lease, Verdict};
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_sdk::Error;
@@ -30,6 +30,7 @@ const LOST_AFTER: Duration = Duration::from_secs(6);
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 /// The longest pause while another session has reserved a table.
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+const NO_BLOCKS: &InlineBlocks = &InlineBlocks::new();
 
 pub(crate) struct CatalogClient {
     port: Arc<dyn Port>,
@@ -86,8 +87,13 @@ impl CatalogClient {
     }
 
     pub(crate) async fn fate(&self, job: JobId) -> Result<Fate, Error> {
-        match self.ask(CatalogRequest::Fate(job)).await? {
-            ClientResponse::Fate(fate) => Ok(fate),
+        fate(&*self.port, job).await
+    }
+
+    /// The bytes of blocks that a commit may have.
+    pub(crate) async fn room(&self) -> Result<usize, Error> {
+        match self.ask(CatalogRequest::Room).await? {
+            ClientResponse::Room(bytes) => Ok(bytes),
             _ => Err(Error::unexpected()),
         }
     }
@@ -230,7 +236,7 @@ impl CatalogClient {
         let began = Instant::now();
         loop {
             let next = Instant::now() + LONGEST_PAUSE;
-            match self.send(reservation).await?.0 {
+            match self.send(reservation, NO_BLOCKS).await?.0 {
                 verdict @ (Verdict::Committed | Verdict::Stale) => {
                     return self
                         .port
@@ -252,7 +258,7 @@ impl CatalogClient {
         let (wanted, began) = (reservation(keys.clone(), 0), Instant::now());
         self.has_keys = true;
         loop {
-            match self.send(&wanted).await?.0 {
+            match self.send(&wanted, NO_BLOCKS).await?.0 {
                 Verdict::Committed | Verdict::Stale => return Ok(true),
                 Verdict::Busy if !waits => return Ok(false),
                 Verdict::Busy if self.lock_timeout.is_none_or(|limit| began.elapsed() < limit) => {}
@@ -313,15 +319,24 @@ impl CatalogClient {
         let mut helper = (self.has_keys || self.has_reserved).then(|| self.helper())?;
         self.forget_keys();
         (self.reserver, self.has_reserved) = (terms::random(), false);
-        Some(async move { drop(helper.send(&reservation(Footprint::new(), 0)).await) })
+        Some(async move { drop(helper.send(&reservation(Footprint::new(), 0), NO_BLOCKS).await) })
     }
 
     /// Returns a version that includes the commit.
     pub(crate) async fn commit(&mut self, transaction: Transaction) -> Result<u64, Error> {
+        self.commit_with(transaction, NO_BLOCKS).await
+    }
+
+    /// The same with inline blocks.
+    pub(crate) async fn commit_with(
+        &mut self,
+        transaction: Transaction,
+        blocks: &InlineBlocks,
+    ) -> Result<u64, Error> {
         let (began, is_change) = (Instant::now(), transaction.is_change());
         let mut may_reserve = is_change;
         loop {
-            match self.commit_once(&transaction).await? {
+            match self.commit_once(&transaction, blocks).await? {
                 (Verdict::Committed, version) => return Ok(version),
                 (Verdict::Busy, _) if std::mem::take(&mut may_reserve) => {
                     self.reserve_keys(transaction.footprint(), 0).await?;
@@ -342,8 +357,9 @@ impl CatalogClient {
     pub(crate) async fn commit_once(
         &mut self,
         transaction: &Transaction,
+        blocks: &InlineBlocks,
     ) -> Result<(Verdict, u64), Error> {
-        let decided = self.send(transaction).await?;
+        let decided = self.send(transaction, blocks).await?;
         if decided.0 == Verdict::Committed {
             self.has_reserved = !transaction.commit.reserves.is_empty();
             if transaction.is_change() {
@@ -354,7 +370,11 @@ impl CatalogClient {
     }
 
     /// Has the catalog decide once, under a new id.
-    async fn send(&mut self, transaction: &Transaction) -> Result<(Verdict, u64), Error> {
+    async fn send(
+        &mut self,
+        transaction: &Transaction,
+        blocks: &InlineBlocks,
+    ) -> Result<(Verdict, u64), Error> {
         if self.seen.is_none_or(|(_, at)| at.elapsed() > FRESH_FOR) {
             self.list().await?;
         }
@@ -364,7 +384,7 @@ impl CatalogClient {
         named.commit = Commit { id, session: self.reserver, sent_after, ..named.commit };
         let caller = self.port.caller();
         named.sharer = (caller != self.port.sender()).then(|| caller.name.clone());
-        let request = CatalogRequest::Transact(Box::new(named));
+        let request = CatalogRequest::Transact(Box::new(named), blocks.clone());
         (self.has_sent, self.has_reserved) = (had_sent || is_change, false);
         let (verdict, version) = match self.ask(request).await {
             Ok(ClientResponse::Decided(verdict, version)) => {
@@ -387,6 +407,14 @@ impl Drop for CatalogClient {
         {
             runtime.spawn(freeing);
         }
+    }
+}
+
+/// What has become of a load or a resumable statement.
+pub(crate) async fn fate(port: &dyn Port, job: JobId) -> Result<Fate, Error> {
+    match port.ask(ClientRequest::Catalog(CatalogRequest::Fate(job))).await?.0 {
+        ClientResponse::Fate(fate) => Ok(fate),
+        _ => Err(Error::unexpected()),
     }
 }
 

@@ -90,9 +90,7 @@ async fn first_pages(
 ) -> Result<Option<BTreeMap<usize, Page>>, Error> {
     let named = wishes.into_iter().enumerate().filter_map(|(place, wish)| Some((place, wish?)));
     let (places, wanted): (Vec<_>, Vec<_>) = named.unzip();
-    if wanted.is_empty()
-        || !snapshot.views.iter().any(|view| view.id == *id && view.filling.is_none())
-    {
+    if wanted.is_empty() || !snapshot.has_filled(*id) {
         return Ok(None);
     }
     let request = ViewRequest::LookUps { snapshot: snapshot.id, view: *id, wanted };

@@ -16,6 +16,7 @@ use cortado_sdk::Error;
 use self::planning::{Brief, Scope, hidden_tables};
 use super::compute::can_be_stored;
 use super::placement::TABLE_BYTES;
+use crate::context::Keeping;
 use crate::files::scratch::TemporaryFiles;
 use crate::local::{BRIEF_MEMORY, failed};
 use crate::lock::lock;
@@ -35,7 +36,7 @@ impl Run<'_> {
             cx if cx.with.is_none() && !cx.env.omits_receipts => return Ok(None),
             cx if cx.needs_one_moment() => return self.brief_rows(work).await,
             // A kept result has a receipt, and that of a view is never kept.
-            cx if self.may_keep() && cx.env.keeps_look_ups => Scope::LookUpInView,
+            cx if self.may_keep() && cx.env.keeping == Keeping::LookUps => Scope::LookUpInView,
             _ if self.may_keep() => Scope::LookUpByKey,
             _ => Scope::LookUp,
         };

@@ -15,6 +15,7 @@ use super::jobs::run_job;
 use super::kept::keep_result;
 use super::placement::{Facts, Place, TABLE_BYTES, Turn, place};
 use super::ready::Ready;
+use crate::context::Keeping;
 use crate::job::{Done, Job, Purpose};
 use crate::local::Task;
 use crate::remote::blocks;
@@ -36,7 +37,7 @@ impl Run<'_> {
         }
         let purpose = purpose_of(self.txn, &ready.prepared.plan, keeps, is_explain(self.cx));
         let plan = &ready.prepared.plan;
-        if self.cx.env.keeps_nothing
+        if self.cx.env.keeping == Keeping::Nothing
             && !self.cx.is_aside
             && !plan.tables().is_empty()
             && plan.write().is_none()
@@ -65,7 +66,7 @@ impl Run<'_> {
             Some(Statement::Query(_) | Statement::Copy { .. } | Statement::Explain { .. })
         );
         let may_own = self.txn.port().is_some_and(|port| port.caller().may(Right::Submit).is_ok());
-        !self.cx.env.keeps_nothing
+        self.cx.env.keeping != Keeping::Nothing
             && is_query
             && may_own
             && !self.txn.is_veiled()

@@ -17,8 +17,7 @@ pub(crate) async fn run_job(
     if job.is_veiled && job.owner.is_empty() {
         job.owner = run.txn.veiled_owner();
     }
-    let read = job.prepared.plan.wanted_blocks();
-    run.txn.send(read.iter().map(|(wanted, _)| wanted.part).collect()).await?;
+    run.txn.send_for_job(&job.prepared.plan).await?;
     let mut done = match run.txn.cluster() {
         None => {
             let blocks = run.txn.own_blocks(&job.prepared.plan);
@@ -51,5 +50,6 @@ pub(crate) async fn detach_job(
         let message = "nobody counts the rejected rows of a detached job; run it without --detach, or with --max-rejects 0 or 100%";
         return Err(Error::bad_input(message.to_owned()));
     }
+    run.txn.send_for_job(&job.prepared.plan).await?;
     Ok(Answer::Detached(run.txn.remote()?.start(job, purpose, run.cx.listener).await?.job))
 }

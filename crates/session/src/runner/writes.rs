@@ -12,6 +12,7 @@ use cortado_sdk::Error;
 
 use super::ready::Ready;
 use super::{OwnLoad, Runner};
+use crate::context::Keeping;
 use crate::context::work::PLAN;
 use crate::job::Job;
 use crate::listener::Unresumable;
@@ -61,7 +62,7 @@ impl Run<'_> {
         };
         let work = Work::Write(Box::new(write));
         let kept = first.filter(|_| {
-            !cx.env.keeps_nothing
+            cx.env.keeping != Keeping::Nothing
                 && !self.txn.is_veiled()
                 && table.temporary.is_none()
                 && !cx.is_in_block

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use super::Session;
 use crate::client::Client;
 use crate::client::failure::Failure;
+use crate::context::Keeping;
 use crate::files::machine::Machine;
 use crate::messages::{Call, Kept, Outcome, Preferences, Request, Returned, Standing};
 use crate::{Answer, Planned, Rows, Script};
@@ -31,7 +32,8 @@ impl Session {
         let Preferences { max_rejects, keeps_nothing, is_open_ended, dialect, idempotency_key } =
             preferences.clone();
         (self.env.max_rejects, self.env.idempotency_key) = (max_rejects, idempotency_key);
-        (self.env.keeps_nothing, self.env.is_open_ended) = (keeps_nothing, is_open_ended);
+        self.env.keeping = if keeps_nothing { Keeping::Nothing } else { Keeping::Queries };
+        self.env.is_open_ended = is_open_ended;
         if !std::mem::replace(&mut self.has_preferences, true) && dialect.is_some() {
             let dialect = Assigned::new("dialect", dialect.as_deref())?;
             self.env.variables.set(dialect, Lifetime::Initial);

@@ -7,20 +7,8 @@ use cortado_protocol::JobId;
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::outbox::Probe;
 
-use crate::streams::lines::Lines;
+use crate::streams::lines::NewEvents;
 use crate::tables::{CatalogTransaction, TouchedKeys};
-use crate::views::named::NamedStream;
-
-/// Checked events that are not sent yet.
-#[derive(Clone)]
-pub(crate) struct NewEvents {
-    pub(crate) stream: NamedStream,
-    /// The schema set that has checked them.
-    pub(crate) set: u32,
-    /// The clock of that check, in milliseconds since the Unix epoch.
-    pub(crate) checked_at_ms: i64,
-    pub(crate) lines: Lines,
-}
 
 /// A transaction with its blocks and its events, as it was at a savepoint.
 #[derive(Clone)]

@@ -109,7 +109,7 @@ pub(crate) struct Fate {
     /// Its members; [`MEMBERS`] once it is full.
     joined: watch::Sender<usize>,
     closed: SetOnce<()>,
-    /// The verdict comes before the events are in their streams.
+    /// The verdict comes before events that are not inline are in their streams.
     decided: SetOnce<()>,
     outcome: SetOnce<Outcome>,
 }

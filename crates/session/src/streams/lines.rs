@@ -19,6 +19,7 @@ use super::events::{Effect, Event};
 use super::events::{INDEXED, too_many};
 use crate::lock;
 use crate::results::temporary;
+use crate::views::named::NamedStream;
 
 /// A transaction can bring back the keys that it has deleted with its first so many events.
 const TOMBSTONES: u64 = 200_000;
@@ -54,6 +55,17 @@ pub(crate) struct Lines {
     /// The time of the oldest one, and of the newest inserted one, in milliseconds since the Unix epoch.
     pub(crate) oldest_ms: i64,
     pub(crate) newest_ms: Option<i64>,
+}
+
+/// Checked events that are not sent yet.
+#[derive(Clone)]
+pub(crate) struct NewEvents {
+    pub(crate) stream: NamedStream,
+    /// The schema set that has checked them.
+    pub(crate) set: u32,
+    /// The clock of that check, in milliseconds since the Unix epoch.
+    pub(crate) checked_at_ms: i64,
+    pub(crate) lines: Lines,
 }
 
 /// The inserted and the deleted events. Savepoints share them.

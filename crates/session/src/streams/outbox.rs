@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use cortado_engine::blocks::pack_text;
 use cortado_engine::sql::SqlState;
 use cortado_protocol::client::{ClientRequest, ClientResponse};
@@ -12,7 +13,7 @@ use cortado_protocol::{JobId, client_key};
 use cortado_sdk::{Error, Reply, terms};
 use futures_util::future::try_join_all;
 
-use super::lines::{Lines, Taken};
+use super::lines::{NewEvents, Taken};
 use crate::Port;
 
 /// Blocks that are stored at the same time.
@@ -24,38 +25,48 @@ pub(crate) fn request(stream: JobId, request: OutboxRequest) -> ClientRequest {
     ClientRequest::Stream(stream, StreamRequest::Outbox(request))
 }
 
-/// Puts lines on W disks, as blocks of the stream's owner, and asks meanwhile whether the stream takes them.
-pub(crate) async fn store(
-    port: &dyn Port,
-    stream: JobId,
-    owner: &str,
-    lines: &Lines,
-    events: StoredEvents,
-) -> Result<(), Error> {
-    let mut requests: Vec<Reply<'_, _>> =
-        vec![port.ask(request(stream, OutboxRequest::Admit(events)))];
-    let StoredEvents { part, slots, batches, .. } = events;
-    for (number, payload) in (0..).zip(lines.payloads()) {
-        let (mut payload, is_last) = (payload?, number + 1 == u64::from(batches));
-        if is_last {
+/// The batches of some events, as blocks of the stream's owner.
+pub(crate) fn blocks<'e>(
+    port: &'e dyn Port,
+    NewEvents { stream, lines, .. }: &'e NewEvents,
+) -> impl Iterator<Item = Result<Bytes, Error>> + Send + 'e {
+    (1..).zip(lines.payloads()).map(move |(count, payload)| {
+        let mut payload = payload?;
+        if count == lines.batches() {
             lines.records(&port.caller().name).for_each(|record| record.write(&mut payload));
         }
-        let (_, bytes) = pack_text(payload, client_key(owner))
-            .ok_or_else(|| Error::incomplete("a batch is too large for a block"))?;
-        requests.push(port.ask(ClientRequest::Blocks(BlockRequest::Put {
-            part,
-            slots,
-            number,
-            bytes,
-        })));
-        if is_last || requests.len() >= AT_ONCE {
+        let packed = pack_text(payload, client_key(&stream.listed.owner));
+        Ok(packed.ok_or_else(|| Error::incomplete("a batch is too large for a block"))?.1)
+    })
+}
+
+/// Asks whether a stream takes some events.
+pub(crate) fn admit<'p>(
+    port: &'p dyn Port,
+    new: &NewEvents,
+    events: StoredEvents,
+) -> Reply<'p, (ClientResponse, Bytes)> {
+    port.ask(request(new.stream.job(), OutboxRequest::Admit(events)))
+}
+
+/// Puts events on W disks, and asks meanwhile whether the stream takes them.
+pub(crate) async fn store(
+    port: &dyn Port,
+    new: &NewEvents,
+    events: StoredEvents,
+) -> Result<(), Error> {
+    let (mut requests, StoredEvents { part, slots, .. }) = (vec![admit(port, new, events)], events);
+    for (number, bytes) in (0..).zip(blocks(port, new)) {
+        let put = BlockRequest::Put { part, slots, number, bytes: bytes? };
+        requests.push(port.ask(ClientRequest::Blocks(put)));
+        if requests.len() >= AT_ONCE {
             try_join_all(std::mem::take(&mut requests)).await?;
         }
     }
-    Ok(())
+    try_join_all(requests).await.map(drop)
 }
 
-/// Waits until a stream has all that was committed up to a version, so that every later read sees it.
+/// Waits until a stream has all that was committed up to a version.
 pub(crate) async fn await_stored(
     port: &dyn Port,
     stream: JobId,

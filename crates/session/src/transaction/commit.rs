@@ -1,18 +1,18 @@
-//! Ends a transaction. Its small parts stay in this process until then, or until a job reads them.
+//! Ends a transaction. Its small parts stay in this process until then, or until a job reads them. The smallest are part of the commit.
 
 use std::collections::BTreeSet;
 
 use cortado_engine::blocks::Blocks;
 use cortado_engine::{Block, Plan};
 use cortado_protocol::JobId;
-use cortado_protocol::catalog::{self, Content, Object, ObjectKind};
+use cortado_protocol::catalog::{self, Content, InlineBlocks, Object, ObjectKind};
 use cortado_protocol::client::ClientRequest;
 use cortado_protocol::kept::KeptResult;
 use cortado_sdk::Error;
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{try_join, try_join_all, try_join3};
 
 use super::Transaction;
-use super::events::Appended;
+use super::inline::Inline;
 use crate::Port;
 use crate::remote::blocks;
 use crate::streams::outbox;
@@ -20,6 +20,14 @@ use crate::tables::{CatalogTransaction, compaction};
 
 /// Most bytes of the blocks that wait for the commit.
 const UNSENT_BYTES: usize = 16 << 20;
+
+/// A commit whose other blocks are on W disks.
+pub(super) struct Prepared {
+    pub(super) transaction: catalog::Transaction,
+    pub(super) blocks: InlineBlocks,
+    /// The streams whose events are not inline.
+    pub(super) awaited: Vec<JobId>,
+}
 
 impl Transaction {
     /// The blocks that a plan reads, and that no cluster has.
@@ -50,6 +58,15 @@ impl Transaction {
         let unsent: Blocks = self.blocks.extract_if(.., |part, _| parts.contains(part)).collect();
         self.shared.blocks.keep_small(&unsent);
         blocks::put(&*remote.port, slots, unsent).await
+    }
+
+    /// Puts all parts that a job reads into the logs, where its tasks look for them.
+    pub(crate) async fn send_for_job(&mut self, plan: &Plan) -> Result<(), Error> {
+        let Some(port) = self.port() else { return Ok(()) };
+        let parts = BTreeSet::from_iter(plan.wanted_blocks().iter().map(|(wanted, _)| wanted.part));
+        let listed =
+            Vec::from_iter(parts.iter().copied().filter(|id| !self.blocks.contains_key(id)));
+        try_join(self.send(parts), blocks::write_back(&*port, listed)).await.map(drop)
     }
 
     /// Drops the blocks that no table has.
@@ -90,9 +107,9 @@ impl Transaction {
             return Ok(crowded);
         };
         let kept = try_join_all(result.map(|result| port.ask(ClientRequest::Keep(result.into()))));
-        let ((whole, appended), _) = try_join(self.store(), kept).await?;
-        let version = self.remote()?.catalog.commit(whole).await?;
-        settle(&*port, &appended, version).await?;
+        let (Prepared { transaction, blocks, awaited }, _) = try_join(self.prepare(), kept).await?;
+        let version = self.remote()?.catalog.commit_with(transaction, &blocks).await?;
+        settle(&*port, &awaited, version).await?;
         Ok(crowded)
     }
 
@@ -113,18 +130,45 @@ impl Transaction {
             .collect()
     }
 
-    /// Puts its parts and its events on W disks. Returns the commit that lists them.
-    pub(super) async fn store(&mut self) -> Result<(catalog::Transaction, Appended), Error> {
+    /// Makes its commit, and puts the parts and the events that do not fit into that on W disks.
+    pub(super) async fn prepare(&mut self) -> Result<Prepared, Error> {
         self.check_clock().await?;
-        let (mut whole, port) = (self.catalog().await?.commit(), self.remote()?.port.clone());
-        let added =
-            whole.commit.edits.iter().flat_map(|edit| &edit.added).map(|part| part.id).collect();
-        let appended = self.append_events(&mut whole).await?;
-        let events = try_join_all(appended.iter().map(|(new, events)| {
-            outbox::store(&*port, new.stream.job(), &new.stream.listed.owner, &new.lines, *events)
-        }));
-        try_join(self.send(added), events).await?;
-        Ok((whole, appended))
+        let (mut transaction, port) = (self.catalog().await?.commit(), self.remote()?.port.clone());
+        let added = transaction.commit.edits.iter().flat_map(|edit| &edit.added);
+        let added = BTreeSet::from_iter(added.map(|part| part.id));
+        let appended = self.append_events(&mut transaction).await?;
+        let has_blocks = !appended.is_empty() || !self.blocks.is_empty();
+        let room = if has_blocks { self.remote()?.catalog.room().await? } else { 0 };
+        let mut inline = Inline::new(self.slots().await?, room);
+        for (new, events) in &appended {
+            if new.lines.batches() == 1 && inline.has_room(new.lines.bytes()) {
+                for block in outbox::blocks(&*port, new) {
+                    inline.offer(events.part, block?);
+                }
+            }
+        }
+        self.move_inline(&added, &mut inline)?;
+        let (small, large): (Vec<_>, Vec<_>) =
+            appended.iter().partition(|(_, events)| inline.blocks.contains_key(&events.part));
+        let admitted = small.iter().map(|(new, events)| outbox::admit(&*port, new, *events));
+        let stored = large.iter().map(|(new, events)| outbox::store(&*port, new, *events));
+        try_join3(self.send(added), try_join_all(admitted), try_join_all(stored)).await?;
+        let awaited = large.iter().map(|(new, _)| new.stream.job()).collect();
+        Ok(Prepared { transaction, blocks: inline.blocks, awaited })
+    }
+
+    /// Gives up those of some parts that fit into the commit.
+    fn move_inline(&mut self, parts: &BTreeSet<JobId>, inline: &mut Inline) -> Result<(), Error> {
+        for (part, all) in self.blocks.iter().filter(|(part, _)| parts.contains(part)) {
+            if let Some(only) =
+                all.get(&0).filter(|only| all.len() == 1 && inline.has_room(only.len()))
+            {
+                inline.offer(*part, blocks::bytes_of(only)?);
+            }
+        }
+        let moved = self.blocks.extract_if(.., |part, _| inline.blocks.contains_key(part));
+        self.shared.blocks.keep_small(&moved.collect());
+        Ok(())
     }
 
     /// Goes on with a new transaction. The lease of this one stays, so that one can commit its parts.
@@ -145,14 +189,9 @@ impl Transaction {
     }
 }
 
-/// Waits until every later read sees the events of a commit.
-pub(super) async fn settle(
-    port: &dyn Port,
-    appended: &Appended,
-    version: u64,
-) -> Result<(), Error> {
-    let settled =
-        appended.iter().map(|(new, _)| outbox::await_stored(port, new.stream.job(), version));
+/// Waits until some streams have the events of a commit.
+pub(super) async fn settle(port: &dyn Port, streams: &[JobId], version: u64) -> Result<(), Error> {
+    let settled = streams.iter().map(|stream| outbox::await_stored(port, *stream, version));
     try_join_all(settled).await.map(drop)
 }
 

@@ -200,7 +200,7 @@ impl Transaction {
     pub(super) async fn append_events(
         &mut self,
         to: &mut catalog::Transaction,
-    ) -> Result<Appended, Error> {
+    ) -> Result<Vec<(NewEvents, StoredEvents)>, Error> {
         let mut appended = Vec::new();
         for (job, new) in std::mem::take(&mut self.events) {
             let events = StoredEvents {
@@ -229,9 +229,6 @@ impl Transaction {
         Ok(())
     }
 }
-
-/// The events of a commit, each with its part.
-pub(super) type Appended = Vec<(NewEvents, StoredEvents)>;
 
 /// Checks that a stream still has the times of some events.
 pub(super) fn check_kept(

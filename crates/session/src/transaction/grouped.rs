@@ -13,7 +13,7 @@ use cortado_sdk::Error;
 use futures_util::future::{try_join_all, try_join3};
 
 use super::Transaction;
-use super::commit::settle;
+use super::commit::{Prepared, settle};
 use crate::Port;
 use crate::remote::catalog::{refusal, unknown_outcome};
 use crate::shared::draft::{Assumed, Draft, Member, Saved};
@@ -156,8 +156,8 @@ impl Transaction {
         let (port, mut catalog) =
             (Arc::clone(&self.remote()?.port), self.remote()?.catalog.helper());
         // Without a leader nothing is sent, so the outcome is known.
-        let stored = try_join3(self.store(), catalog.list(), taken_ids(&*port, &lookups)).await;
-        let ((whole, appended), latest, taken) =
+        let stored = try_join3(self.prepare(), catalog.list(), taken_ids(&*port, &lookups)).await;
+        let (Prepared { transaction, blocks, awaited }, latest, taken) =
             stored.inspect_err(|_| lead.tell(Outcome::Refused))?;
         if latest.is_provisional || !has_changes && latest.version != version {
             lead.tell(Outcome::Refused);
@@ -168,12 +168,12 @@ impl Transaction {
         } else if lead.may_send() {
             self.remote()?.catalog.pass_keys_to(&mut catalog);
             tokio::spawn(async move {
-                let decided = catalog.commit_once(&whole).await;
+                let decided = catalog.commit_once(&transaction, &blocks).await;
                 drop(catalog);
                 lead.note_verdict();
                 let unknown = |error: Error| Outcome::Unknown(error.diagnostic());
                 lead.tell(match decided {
-                    Ok((Verdict::Committed, version)) => settle(&*port, &appended, version)
+                    Ok((Verdict::Committed, version)) => settle(&*port, &awaited, version)
                         .await
                         .map_or_else(unknown, |()| Outcome::Committed),
                     Ok((Verdict::Stale | Verdict::Busy, _)) => Outcome::Conflict,

@@ -128,11 +128,7 @@ impl Transaction {
         listener: &dyn Listener,
     ) -> Result<Option<Arc<Snapshot>>, Error> {
         let port = Arc::clone(&self.remote()?.port);
-        let has_views = |pin: &Snapshot| {
-            views
-                .iter()
-                .all(|id| pin.views.iter().any(|view| view.id == *id && view.filling.is_none()))
-        };
+        let has_views = |pin: &Snapshot| views.iter().all(|id| pin.has_filled(*id));
         if let (Some((id, early)), [view], Reach::Keys) = (self.sight.cut.take(), views, reach)
             && id == (NameId { stream: stream.job(), view: Some(*view) })
             && self.pins.is_empty()

@@ -30,7 +30,7 @@ fn refusal<'a, T>() -> Reply<'a, T> {
 
 impl Requests for Lists {
     fn ask(&self, request: ClientRequest) -> Reply<'_, (ClientResponse, Bytes)> {
-        if matches!(request, ClientRequest::Catalog(CatalogRequest::Transact(_))) {
+        if matches!(request, ClientRequest::Catalog(CatalogRequest::Transact(..))) {
             return Box::pin(async { Err(Error::unreachable("no leader")) });
         }
         if !matches!(request, ClientRequest::Catalog(CatalogRequest::Read { .. })) {

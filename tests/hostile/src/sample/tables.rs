@@ -100,7 +100,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let catalog = [
         CatalogRequest::LIST,
         CatalogRequest::Abort(load),
-        CatalogRequest::Transact(Box::new(commit().into())),
+        CatalogRequest::Transact(Box::new(commit().into()), [].into()),
         CatalogRequest::Recover,
         CatalogRequest::Hold(Lease { version: 1, session: 2 }),
         CatalogRequest::FreeUnlisted,
@@ -118,6 +118,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     let blocks = [
         BlockRequest::Put { part, slots: 4, number: 1, bytes: "block".into() },
         BlockRequest::Read(vec![wanted]),
+        BlockRequest::WriteBack(part),
     ];
     catalog.into_iter().map(ClientRequest::Catalog).chain(blocks.map(ClientRequest::Blocks)).chain(
         [

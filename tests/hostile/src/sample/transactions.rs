@@ -2,8 +2,8 @@
 
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::{
-    Access, CatalogRequest, Commit, Keys, Listing, Note, NotePage, Objects, StreamEdit,
-    Transaction, Verdict,
+    Access, CatalogRequest, Commit, InlineBlock, Keys, Listing, Note, NotePage, Objects,
+    StreamEdit, Transaction, Verdict,
 };
 use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::outbox::{
@@ -63,14 +63,17 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
         moves_notes: Some(4),
         sharer: Some("ann".into()),
     };
+    let block = InlineBlock { slots: 4, bytes: "block".into() };
     let of_catalog = [
         CatalogRequest::Read { wanted: vec![JobId(1)], known: Some(2), may_lag: true },
-        CatalogRequest::Transact(transaction.into()),
+        CatalogRequest::Transact(transaction.into(), [(JobId(5), block)].into()),
         CatalogRequest::Transact(
             Transaction { only_reserves: true, ..Transaction::default() }.into(),
+            [].into(),
         ),
         CatalogRequest::Note(note().into()),
         CatalogRequest::Notes(3),
+        CatalogRequest::Room,
     ];
     [
         OutboxRequest::Admit(events()),
@@ -91,7 +94,7 @@ pub(super) fn requests() -> impl Iterator<Item = ClientRequest> {
     .chain([ClientRequest::Session, ClientRequest::Time])
 }
 
-pub(super) fn responses() -> [ClientResponse; 5] {
+pub(super) fn responses() -> [ClientResponse; 6] {
     let outboxes = [(
         JobId(1),
         OutboxStatus {
@@ -110,6 +113,7 @@ pub(super) fn responses() -> [ClientResponse; 5] {
             is_partial: true,
         }),
         ClientResponse::Notes(NotePage { notes: vec![(3, note())], moved_at: 2 }),
+        ClientResponse::Room(3),
         ClientResponse::Time(cortado_protocol::time::ClusterTime::of(7, [9], 3)),
         ClientResponse::Decided(Verdict::Stale, 2),
         ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], deleted: vec![2] })),

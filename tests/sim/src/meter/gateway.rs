@@ -31,7 +31,7 @@ async fn total(session: &mut Session, customer: usize) -> Result<String, Error> 
 }
 
 /// What it costs at a node of so many: a total just after its post, the slowest of such totals while the views are
-/// saved, and the look-ups of all [`GATEWAYS`] at once.
+/// saved and while the stream is compacted, and the look-ups of all [`GATEWAYS`] at once.
 ///
 /// # Errors
 /// If a request fails, or a total lacks its post.
@@ -46,6 +46,7 @@ pub fn gateway_costs(seed: u64, nodes: usize) -> Result<Vec<Cost>, String> {
         for (name, posts, pause) in [
             ("a total after a post", 8, Duration::ZERO),
             ("the same during a save", 150, BEFORE_SAVE),
+            ("the same during a compaction", 600, Duration::ZERO),
         ] {
             tokio::time::sleep(pause).await;
             client.traffic.take();

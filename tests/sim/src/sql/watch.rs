@@ -55,7 +55,7 @@ impl Watch {
 /// The tables that a request removes. Deleting a job removes no rows.
 fn removed_by(request: &ClientRequest) -> &[JobId] {
     match request {
-        ClientRequest::Catalog(CatalogRequest::Transact(transaction)) => &transaction.commit.drops,
+        ClientRequest::Catalog(CatalogRequest::Transact(asked, _)) => &asked.commit.drops,
         _ => &[],
     }
 }

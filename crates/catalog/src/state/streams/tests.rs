@@ -1,4 +1,4 @@
-use cortado_protocol::catalog::{Access, Commit, Keys, Name, Transaction, Verdict};
+use cortado_protocol::catalog::{Access, Commit, InlineBlock, Keys, Name, Transaction, Verdict};
 use cortado_protocol::outbox::StoredEvents;
 use cortado_protocol::part::PartId;
 use cortado_protocol::stream::Publisher;
@@ -81,6 +81,33 @@ fn commits_get_the_next_numbers_once_and_keep_their_parts_until_the_stream_has_t
     take_all(&mut state);
     assert_eq!((state.parts().count(), append(&mut state, 0)), (0, Verdict::Committed));
     assert_eq!(edit(&mut with_stream("bob"), opening(0, 0)), Verdict::Forbidden);
+}
+
+/// Commits so many bytes of events, with so many `batches`.
+fn append_inline(state: &mut State, bytes: usize, batches: u32) -> Verdict {
+    let version = state.version();
+    let part = PartId { version, ..PartId::default() }.of_events();
+    let commit =
+        Commit { id: version, snapshot: version, sent_after: version, ..Commit::default() };
+    let events = StreamEdit::Append(StoredEvents { part, batches, ..StoredEvents::default() });
+    let transaction =
+        Box::new(Transaction { streams: [(STREAM, events)].into(), ..commit.clone().into() });
+    let blocks = [(part, InlineBlock { slots: 1, bytes: vec![7; bytes].into() })].into();
+    state.apply(&Change::TransactInline { transaction, client: None, blocks });
+    state.verdict(&commit).unwrap()
+}
+
+#[test]
+fn inline_events_have_a_bound_and_stay_until_the_stream_has_them() {
+    let mut state = opened();
+    assert_eq!(append_inline(&mut state, 10, 2), Verdict::Forbidden);
+    let verdicts = [1 << 20, 1 << 20, 10].map(|bytes| append_inline(&mut state, bytes, 1));
+    assert_eq!(verdicts, [Verdict::Committed, Verdict::Busy, Verdict::Committed]);
+    assert!(state.inline().keys().copied().eq(state.parts()) && state.inline().len() == 2);
+    assert_eq!(append(&mut state, 0), Verdict::Committed, "a part needs no room");
+    assert_eq!(frame::from_postcard::<State>(&frame::to_postcard(&state)).unwrap(), state);
+    take_all(&mut state);
+    assert_eq!(state.inline_bytes(), 0);
 }
 
 #[test]

@@ -21,16 +21,41 @@ pub struct BlockReading {
     pub(crate) owner: Option<u64>,
     pub(crate) wanted: Vec<Wanted>,
     /// Each with the place of its part in `wanted`.
-    pub(crate) blocks: Vec<(usize, Located)>,
+    pub(crate) blocks: Vec<(usize, FoundBlock)>,
+}
+
+/// Where this node has a block.
+#[derive(Debug)]
+pub(crate) enum FoundBlock {
+    Logged(Located),
+    Inline(Bytes),
+}
+
+impl FoundBlock {
+    /// Its number in its part.
+    pub(crate) const fn number(&self) -> u64 {
+        match self {
+            Self::Logged((key, ..)) => key.number,
+            Self::Inline(_) => 0,
+        }
+    }
 }
 
 impl BlockReading {
+    /// Whether it reads a single block, and no disk.
+    pub(super) fn is_tiny(&self) -> bool {
+        matches!(self.blocks[..], [(_, FoundBlock::Inline(_))])
+    }
+
     pub(super) fn run(&self, records: &dyn Records) -> Result<Bytes, Stop> {
         let (mut pieces, mut bytes) = (Vec::new(), 0);
-        for (at, located @ (key, ..)) in &self.blocks {
+        for (at, found) in &self.blocks {
             let wanted = &self.wanted[*at];
-            let block = skipped_head(wanted, located, records)
-                .map_or_else(|| whole(located, records), Ok)?;
+            let block = match found {
+                FoundBlock::Logged(located) => skipped_head(wanted, located, records)
+                    .map_or_else(|| whole(located, records), Ok)?,
+                FoundBlock::Inline(bytes) => bytes.clone(),
+            };
             let owner = || StoredBatch::open(&in_memory(&block)).ok().map(|batch| batch.owner);
             if self.owner.is_some() && self.owner != owner() {
                 return Err(Stop::Failed("the table belongs to another client".to_owned()));
@@ -41,8 +66,8 @@ impl BlockReading {
                 break;
             }
             pieces.push(Piece {
-                part: key.job,
-                number: key.number,
+                part: wanted.part,
+                number: found.number(),
                 bytes: block.slice(start..end),
                 is_last: end == block.len(),
             });

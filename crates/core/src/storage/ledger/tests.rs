@@ -40,7 +40,7 @@ impl Bench {
         let key = EntryKey { job, edge: Edge::table(0), number: 0 };
         let entry = Entry::new(key, Source::default(), slots, &deltas);
         let (from, bytes) = (node("b"), entry.encode());
-        let offered = Offered { from, entry, bytes, moved, unanswered: false };
+        let offered = Offered { from, entry, bytes, moved, unanswered: false, is_inline: false };
         self.ledger.store(&self.config, &mut self.out, offered) == Taken::New
     }
 
@@ -176,7 +176,8 @@ fn a_start_gets_the_whole_of_a_jobs_own_entries_also_of_contradicting_ones() {
         let key = EntryKey { job: JOB, edge, number: 1 };
         let entry = Entry::meta(key, Bytes::from_static(content));
         let (from, bytes) = (node("b"), entry.encode());
-        let offered = Offered { from, entry, bytes, moved: false, unanswered: true };
+        let offered =
+            Offered { from, entry, bytes, moved: false, unanswered: true, is_inline: false };
         bench.ledger.store(&bench.config, &mut bench.out, offered);
         let append = std::iter::from_fn(|| bench.out.next()).find_map(|out| match out {
             Out::Effect(Effect::Append { bytes, head, .. }) => Some((bytes.len(), head)),

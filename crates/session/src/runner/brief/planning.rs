@@ -99,7 +99,7 @@ impl Run<'_> {
         if !known.as_ref().is_some_and(|known| matches!(known.verdict, Verdict::Generic(_))) {
             self.txn.leave_connection().await;
         }
-        let (mut parameters, mut bound) = (Some(parameters), None);
+        let mut bound = None;
         if let Some(known) = known.as_ref().filter(|_| scope != Scope::Step)
             && let Some(LastView { key, view, lists }) = { lock(&known.last_view).clone() }
             && let Some(view) = view.upgrade()
@@ -107,7 +107,7 @@ impl Run<'_> {
             if let Verdict::Generic(plan) = &known.verdict
                 && known.template.signature == template.signature
             {
-                bound = parameters.take().and_then(|given| bind(plan, given));
+                bound = bind(plan, parameters.clone());
             }
             let wish = bound.as_ref().and_then(|(_, ranges)| look_up_of(ranges, &key, &view));
             if lists || wish.is_some() {
@@ -131,7 +131,6 @@ impl Run<'_> {
             Some((_, is_by_key)) if !scope.admits(&sources, is_by_key) => None,
             Some((Verdict::Generic(plan), _)) => Some(Arc::clone(plan)),
             before => {
-                // If the values went to the plan of an earlier definition, this run takes stages.
                 bound = None;
                 self.txn.leave_connection().await;
                 let (names, before) =
@@ -142,7 +141,7 @@ impl Run<'_> {
             }
         };
         Ok(plan.and_then(|plan| {
-            let (parameters, ranges) = bound.or_else(|| bind(&plan, parameters?))?;
+            let (parameters, ranges) = bound.or_else(|| bind(&plan, parameters))?;
             Some(Brief { plan, parameters, ranges, sources, known })
         }))
     }

@@ -12,11 +12,10 @@ use cortado_sdk::{Error, blocking};
 use cortado_stream::SchemaSet;
 
 use crate::files::scratch::TemporaryFiles;
-use crate::shared::draft::NewEvents;
 use crate::statements::names::check_target;
 use crate::statements::tables::returning::returned_rows;
 use crate::streams::events::{Event, Events, Form, Validator};
-use crate::streams::lines::Lines;
+use crate::streams::lines::{Lines, NewEvents};
 use crate::streams::typed::{Packer, TypedEvents};
 use crate::tables::Table;
 use crate::views::named::NamedStream;

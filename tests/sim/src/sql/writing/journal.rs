@@ -210,8 +210,24 @@ impl Journal {
             self.listed.extend(content.loads.iter().map(|load| (*load, self.loads[load])));
         }
         self.ever_listed.extend(self.listed.keys());
-        self.listed.clone().into_iter().for_each(|(part, blocks)| self.stored(part, 0..blocks));
+        let may_be_inline = |part: JobId, blocks| part.is_written() && blocks == 1;
+        for (part, blocks) in self.listed.clone() {
+            if !may_be_inline(part, blocks) {
+                self.stored(part, 0..blocks);
+            }
+        }
         self.check_listed(asked_at)
+    }
+
+    /// The listed parts that may be inline count as stored once a catalog says that they are not.
+    pub(crate) fn promise_logged(&mut self, is_logged: impl Fn(JobId) -> bool) {
+        let open = self
+            .listed
+            .iter()
+            .filter(|(id, blocks)| **blocks == 1 && !self.stored.contains_key(id));
+        for part in Vec::from_iter(open.map(|(part, _)| *part).filter(|part| is_logged(*part))) {
+            self.stored(part, [0]);
+        }
     }
 
     /// Checks that no part of the last list was given up before this time.

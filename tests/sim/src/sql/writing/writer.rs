@@ -11,7 +11,7 @@ use cortado_protocol::catalog::CatalogRequest;
 use cortado_protocol::client::{ClientRequest, ClientResponse, ErrorKind};
 use cortado_sdk::Error;
 use cortado_session::inside::{self, Inside};
-use cortado_session::{Options, OwnFiles, Session, Shared};
+use cortado_session::{Keeping, Options, OwnFiles, Session, Shared};
 use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -292,7 +292,7 @@ impl Writer {
         port.hesitation = Arc::clone(&self.hesitation);
         let options = Options { data: self.folder.path().to_owned(), ..Options::default() };
         Session::new(Arc::new(port), Arc::new(OwnFiles), Arc::clone(&process.shared), options)
-            .keeping(self.rng.random_bool(0.3))
+            .keeping(if self.rng.random_bool(0.3) { Keeping::Queries } else { Keeping::Nothing })
             .without_receipts()
     }
 
