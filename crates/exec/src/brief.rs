@@ -79,7 +79,7 @@ impl BriefRun<'_> {
                 self.run(input, &mut |chunk| project((kept, &computed), &chunk, emit))
             }
             Does::Top(input, best) => {
-                top(best, fields, &mut |emit| self.run(input, emit), space, emit)
+                top(best, fields, &mut |_, emit| self.run(input, emit), space, emit)
             }
             Does::Union(inputs) => inputs.iter().try_for_each(|input| self.run(input, emit)),
             Does::LocalJoin { join, built, inputs } => {

@@ -4,6 +4,7 @@
 
 pub mod aggregate;
 pub mod bloom;
+mod cutoff;
 pub mod expand;
 pub mod expressions;
 pub mod filter;

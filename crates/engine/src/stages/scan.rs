@@ -6,7 +6,7 @@ use std::ops::Range;
 use cortado_exec::chunk::{Builder, CHUNK_ROWS, Emit, Vector};
 use cortado_exec::dataflow::{Scan, Source};
 use cortado_exec::error::FinalError;
-use cortado_exec::operators::pushdown::{LazyChunk, Pushdown};
+use cortado_exec::operators::pushdown::{LazyChunk, Predicate, Pushdown};
 use cortado_exec::spill::Space;
 use cortado_exec::stored::lazy::LazyVector;
 use cortado_exec::stored::{Head, StoredBatch, in_memory};
@@ -105,11 +105,10 @@ impl Scanner<'_> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
             let Source::Load { load, owner } = source else { continue };
-            let mut spans = self.scan.spans_in(load);
+            let (planned, hints) =
+                (self.scan.spans_in(load), Vec::from_iter(pushdown.predicates().cloned()));
             let placed = |at: usize| load.place(columns[at], self.scan.columns);
-            spans.extend(
-                pushdown.predicates().filter_map(|predicate| predicate.moved(placed)?.span()),
-            );
+            let hints = Vec::from_iter(hints.iter().filter_map(|hint| hint.moved(placed)));
             let mut passing = |number, head: &Head, rows: Range<usize>, read: ReadColumn<'_>| {
                 let column = |at: usize| match self.place(load, head, columns[at]) {
                     Some(place) => read(place, fields[at].ty),
@@ -122,6 +121,8 @@ impl Scanner<'_> {
             };
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
+                let mut spans = planned.clone();
+                spans.extend(hints.iter().filter_map(Predicate::span));
                 let chunk = match held {
                     Held::Ranges(number, parts) => {
                         let batch = StoredBatch::open(parts)?;

@@ -259,7 +259,10 @@ impl Task<'_> {
                 window(calls, fields, &mut |emit| self.run(input, emit), space, emit)
             }
             Does::Top(input, best) => {
-                top(best, fields, &mut |emit| self.run(input, emit), space, emit)
+                let mut rows = |cutoff: Option<Predicate<'_>>, emit: Emit<'_>| {
+                    self.run_with(input, cutoff.as_slice(), emit)
+                };
+                top(best, fields, &mut rows, space, emit)
             }
             Does::Union(inputs) => {
                 inputs.iter().try_for_each(|input| self.run_with(input, hints, emit))

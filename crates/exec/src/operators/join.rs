@@ -11,7 +11,7 @@ use cortado_types::{Field, SqlState, rows_where};
 use self::table::{ROW_BYTES, Table, Then};
 use super::expressions::{Expressions, example};
 use super::filter::passing;
-use super::pushdown::Predicate;
+use super::pushdown::HintedFeed;
 use crate::chunk::{Builder, CHUNK_ROWS, Chunk, Emit, Feed, Spooled, Vector};
 use crate::error::FinalError;
 use crate::spill::Space;
@@ -36,9 +36,6 @@ pub struct Input {
     pub(crate) tested: Vec<usize>,
     pub kept: Vec<usize>,
 }
-
-/// Makes the probing rows, once. It may leave out those that fail the hint.
-type Probing<'p> = &'p mut dyn FnMut(Option<Predicate<'_>>, Emit<'_>) -> Result<(), FinalError>;
 
 /// How many matches each row has, up to 255.
 type Matches = Vec<u8>;
@@ -76,7 +73,7 @@ impl HashJoin {
     pub fn run(
         &self,
         (built, rows): (Side, &Spooled),
-        probing: Probing<'_>,
+        probing: HintedFeed<'_>,
         (memory, space): (usize, &Space<'_>),
         emit: Emit<'_>,
     ) -> Result<(), FinalError> {

@@ -1,4 +1,4 @@
-//! The predicates that a scan applies itself: those of its filter, and the keys of the joins above it. Each reads only
+//! The predicates that a scan applies itself: those of its filter, the keys of the joins above it, and the cutoff of a top. Each reads only
 //! its own columns, and only the rows that have passed so far (Abadi et al., "Materialization Strategies in a
 //! Column-Oriented DBMS", ICDE 2007). Their order follows what they have dropped of earlier blocks.
 //!
@@ -16,10 +16,11 @@ use cortado_types::rows_where;
 use cortado_types::wire::Cell;
 
 use super::bloom::Bloom;
+use super::cutoff::Cutoff;
 use super::expressions::Expressions;
 use super::filter::passing;
 use super::key_set::KeySet;
-use crate::chunk::Chunk;
+use crate::chunk::{Chunk, Emit};
 use crate::error::FinalError;
 use crate::stored::lazy::LazyVector;
 
@@ -37,14 +38,23 @@ pub struct Predicate<'p> {
 enum Test<'p> {
     Range(RangeInclusive<i128>),
     Conditions(Rc<Expressions>),
-    /// These two are *hints*: an operator further up drops the same rows, so a scan need not.
+    /// These are *hints*: an operator further up drops the same rows, so a scan need not.
     Keys(&'p KeySet),
     Bloom(&'p Bloom),
+    Cutoff(&'p Cutoff),
 }
+
+/// Emits the rows of an input, perhaps without those that fail a hint.
+pub type HintedFeed<'f> =
+    &'f mut dyn FnMut(Option<Predicate<'_>>, Emit<'_>) -> Result<(), FinalError>;
 
 impl<'p> Predicate<'p> {
     pub(super) fn of_keys(column: usize, keys: &'p KeySet) -> Self {
         Self { columns: vec![column], test: Test::Keys(keys) }
+    }
+
+    pub(super) fn of_cutoff(cutoff: &'p Cutoff) -> Self {
+        Self { columns: vec![cutoff.by.column], test: Test::Cutoff(cutoff) }
     }
 
     pub fn of_bloom(columns: &[usize], bloom: &'p Bloom) -> Self {
@@ -79,22 +89,22 @@ impl<'p> Predicate<'p> {
         Some(Self { columns, test: self.test.clone() })
     }
 
-    /// The values without which a block has no match in a join.
+    /// The values without which no row of a block passes a hint, from now on.
     pub fn span(&self) -> Option<Span> {
-        let Test::Keys(keys) = self.test else { return None };
-        let bound = |key: &i64| Some(Bound::Number((*key).into()));
-        Some(Span {
-            column: self.columns[0],
-            from: bound(keys.range().start()),
-            to: bound(keys.range().end()),
-        })
+        let (from, to) = match self.test {
+            Test::Keys(keys) => ((*keys.range().start()).into(), (*keys.range().end()).into()),
+            Test::Cutoff(cutoff) => cutoff.range()?.into_inner(),
+            _ => return None,
+        };
+        let [from, to] = [from, to].map(|number| Some(Bound::Number(number)));
+        Some(Span { column: self.columns[0], from, to })
     }
 
     /// About the nanoseconds for a row.
     fn cost(&self) -> f64 {
         match &self.test {
             Test::Keys(keys) if keys.len() == 0 => 0.0,
-            Test::Range(_) | Test::Keys(_) => 1.0,
+            Test::Range(_) | Test::Keys(_) | Test::Cutoff(_) => 1.0,
             Test::Bloom(_) => 4.0,
             Test::Conditions(conditions) => conditions.program.nodes.len() as f64,
         }
@@ -115,6 +125,10 @@ impl<'p> Predicate<'p> {
         let mut passed = match &self.test {
             Test::Range(range) => numbers(&|number| range.contains(&number)),
             Test::Keys(keys) => numbers(&|key| key.try_into().is_ok_and(|key| keys.contains(key))),
+            Test::Cutoff(cutoff) => match cutoff.range() {
+                Some(range) => numbers(&|number| range.contains(&number)),
+                None => (0..chunk.rows as u32).collect(),
+            },
             Test::Bloom(bloom) => bloom.passing(&chunk, &Vec::from_iter(0..self.columns.len())),
             Test::Conditions(conditions) => passing(conditions, &chunk)?,
         };
@@ -135,22 +149,23 @@ impl<'p> Predicate<'p> {
             (_, [column]) => block.column(*column)?.encoded(),
             _ => None,
         };
-        Ok(encoded.and_then(|encoded| match &self.test {
-            Test::Range(range) => {
-                let least = i64::try_from(*range.start().max(&i64::MIN.into())).ok()?;
-                let most = i64::try_from(*range.end().min(&i64::MAX.into())).ok()?;
-                let width = (least <= most).then(|| most.abs_diff(least))?;
-                encoded
-                    .select(rows, move |number| number.wrapping_sub(least).cast_unsigned() <= width)
-            }
+        let Some(encoded) = encoded else { return Ok(None) };
+        let within = |range: &RangeInclusive<i128>| {
+            let least = i64::try_from(*range.start().max(&i64::MIN.into())).ok()?;
+            let most = i64::try_from(*range.end().min(&i64::MAX.into())).ok()?;
+            let width = (least <= most).then(|| most.abs_diff(least))?;
+            encoded.select(rows, move |number| number.wrapping_sub(least).cast_unsigned() <= width)
+        };
+        Ok(match &self.test {
+            Test::Range(range) => within(range),
+            Test::Cutoff(cutoff) => cutoff.range().and_then(|range| within(&range)),
             Test::Keys(keys) => encoded.select(rows, |key| keys.contains(key)),
             Test::Bloom(_) => None,
-            Test::Conditions(conditions) => {
-                let entries = encoded.entries()?;
+            Test::Conditions(conditions) => encoded.entries().and_then(|entries| {
                 let entries = Chunk { rows: entries.column.rows(), vectors: vec![entries.into()] };
                 encoded.select_entries(rows, &passing(conditions, &entries).ok()?)
-            }
-        }))
+            }),
+        })
     }
 }
 
@@ -218,7 +233,8 @@ impl<'p> Pushdown<'p> {
             }
             let passed = step.predicate.select(block, rows.as_deref())?;
             step.passed = passed.len() as f64 / count as f64;
-            if step.passed > IDLE.0 && matches!(step.predicate.test, Test::Keys(_) | Test::Bloom(_))
+            if step.passed > IDLE.0
+                && !matches!(step.predicate.test, Test::Range(_) | Test::Conditions(_))
             {
                 step.rests = IDLE.1;
             }

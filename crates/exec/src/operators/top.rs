@@ -8,7 +8,9 @@ use cortado_types::Field;
 use cortado_types::wire::{Reader, put_uint};
 use hashbrown::HashTable;
 
-use crate::chunk::{Builder, Emit, Feed};
+use super::cutoff::Cutoff;
+use super::pushdown::{HintedFeed, Predicate};
+use crate::chunk::{Builder, Emit};
 use crate::error::FinalError;
 use crate::spill::{Merge, Sorter, Space};
 
@@ -21,7 +23,7 @@ const KEY_BYTES: usize = 64;
 pub fn top(
     top: &Top,
     fields: &[Field],
-    input: Feed<'_>,
+    input: HintedFeed<'_>,
     space: &Space<'_>,
     emit: Emit<'_>,
 ) -> Result<(), FinalError> {
@@ -30,13 +32,19 @@ pub fn top(
     let ties: Vec<_> = (0..fields.len()).filter(is_other).map(SortKey::ascending).collect();
     let mut best = Best { n: top.offset.saturating_add(top.n), groups: HashTable::new(), bytes: 0 };
     let (mut sorter, mut key, mut value) = (Sorter::default(), Vec::new(), Vec::new());
-    input(&mut |chunk| {
+    // The first column excludes most rows.
+    let (by, ties) = match top.by.is_empty() && !top.all_ties {
+        true => ties.split_at(ties.len().min(1)),
+        false => (&top.by[..], &ties[..]),
+    };
+    let (first, others) = by.split_at(by.len().min(1));
+    let cutoff = first.first().filter(|_| per.is_empty() && best.n <= MANY);
+    let cutoff = cutoff.and_then(|by| Cutoff::new(*by, fields[by.column].ty, best.n));
+    input(cutoff.as_ref().map(Predicate::of_cutoff), &mut |chunk| {
         for row in (0..chunk.rows).filter(|_| top.n > 0) {
             key.clear();
             chunk.put_sort_key(&per, row, &mut key)?;
             let group = key.len();
-            // The first column excludes most rows.
-            let (first, others) = top.by.split_at(top.by.len().min(1));
             chunk.put_sort_key(first, row, &mut key)?;
             if !others.is_empty() && best.excludes(&key, group) {
                 continue;
@@ -46,10 +54,11 @@ pub fn top(
             if best.excludes(&key, group) {
                 continue;
             }
-            chunk.put_sort_key(&ties, row, &mut key)?;
+            chunk.put_sort_key(ties, row, &mut key)?;
             if !best.offer(&key, group, space) && !top.all_ties {
                 continue;
             }
+            cutoff.iter().for_each(|cutoff| cutoff.offer(&chunk, row));
             // A value says where the group and the rank end in its key, and then has the row.
             value.clear();
             put_uint(&mut value, group as u64);
