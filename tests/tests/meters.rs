@@ -5,6 +5,7 @@ mod arrivals;
 mod backfills;
 mod backups;
 mod brief_plans;
+mod by_key;
 mod changes;
 mod checks;
 mod clocks;

@@ -421,10 +421,7 @@ impl Read {
         let unread = || ClientError::unavailable("a slot's ids could not be read: try again");
         let found = self.slots.outputs::<Found>().ok().filter(|_| self.slots.open.is_empty());
         let mut all = Found::default();
-        for Found { taken, deleted } in found.ok_or_else(unread)? {
-            all.taken.extend(taken);
-            all.deleted.extend(deleted);
-        }
+        found.ok_or_else(unread)?.into_iter().for_each(|of_slot| all.add(0, of_slot));
         Ok(all)
     }
 

@@ -11,7 +11,7 @@ use cortado_protocol::client::{ClientError, ClientResponse};
 use cortado_protocol::outbox::{Found, Position, Probe};
 use cortado_protocol::stream::StreamResponse;
 use cortado_protocol::view::BatchSet;
-use cortado_stream::{batch_set, slots_of};
+use cortado_stream::{Wanted, batch_set, slots_of};
 use cortado_views::{FoldRequest, Scope};
 
 use crate::barrier::{Attempt, Kind, Query};
@@ -105,7 +105,7 @@ impl Stream {
             batches: BatchSet::new(),
             near: self.state.mark_mixed_keys(log, &self.plan, near, true),
             epochs: self.state.epochs().clone(),
-            scope: Scope::Find(probes.to_vec(), end),
+            scope: Scope::Find(Wanted { probes: probes.to_vec(), slots: self.slots.len(), end }),
             schema_set: log.newest_set().unwrap_or(0),
             views: Vec::new(),
         }

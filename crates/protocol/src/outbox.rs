@@ -179,4 +179,22 @@ pub struct Found {
     pub taken: Vec<u32>,
     /// Those of them whose events are all deleted.
     pub deleted: Vec<u32>,
+    /// The times from the first to the last event or correction with one of the ids, if there is one.
+    pub times: Option<Range<i64>>,
+}
+
+impl Found {
+    /// Adds what another search has found. The probes of that one begin at the index `first`.
+    pub fn add(&mut self, first: u32, other: Self) {
+        let moved = |index: u32| index.saturating_add(first);
+        self.taken.extend(other.taken.into_iter().map(moved));
+        self.deleted.extend(other.deleted.into_iter().map(moved));
+        other.times.into_iter().for_each(|times| self.cover(times));
+    }
+
+    /// Lets its times include these.
+    pub fn cover(&mut self, times: Range<i64>) {
+        let all = self.times.get_or_insert(times.clone());
+        *all = all.start.min(times.start)..all.end.max(times.end);
+    }
 }

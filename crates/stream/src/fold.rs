@@ -10,7 +10,6 @@ use bytes::Bytes;
 use cortado_engine::blocks::in_memory;
 use cortado_engine::{FinalError, Scratch};
 use cortado_protocol::epochs::Epochs;
-use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 use cortado_protocol::{Edge, Slot, SlotSet};
 
@@ -101,10 +100,8 @@ pub trait Sink {
     /// What it makes of one slot.
     type Answer;
 
-    /// The ids whose histories it wants, beside those of the folded events.
-    fn probes(&self) -> &[Probe] {
-        &[]
-    }
+    /// Names the ids of a slot whose histories it wants, beside those of the folded events.
+    fn seek(&self, _: Slot, _: &mut Self::State, _: &mut Dedup<'_>) {}
 
     /// Adds a delta to the group; returns the bytes of memory that this takes.
     fn add(
@@ -160,7 +157,9 @@ impl<'w> Worker<'w> {
                     bytes += dedup.add(batch, &facts.facts) + sink.add(state, stored, &facts)?;
                 }
             }
-            dedups.iter_mut().for_each(|dedup| dedup.seek(sink.probes()));
+            for ((slot, dedup), state) in self.slots.iter().zip(&mut dedups).zip(&mut states) {
+                sink.seek(slot, state, dedup);
+            }
             self.search_batches(&mut dedups, &near.batches)?;
             for ((slot, mut dedup), state) in self.slots.iter().zip(dedups).zip(&mut states) {
                 self.search_parts(slot, &mut dedup, &near.parts)?;

@@ -94,7 +94,7 @@ pub use round_entries::{EncodedRound, OutputEntry, ROW_OVERHEAD, Trailer};
 pub use row_id::with_keys;
 pub use scan::{Scan, VisitBlock, VisitDelta, scan_slot};
 pub use schema::{SchemaError, SchemaSet};
-pub use search::{find_ids, slots_of};
+pub use search::{Wanted, find_ids, slots_of};
 pub use summary::{Summary, WindowCount};
 pub use tag::tag;
 pub use texts::{Interned, SharedTexts, Texts};

@@ -17,7 +17,7 @@ mod span;
 mod values;
 mod webhook;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -327,6 +327,17 @@ impl StreamPlan {
     #[must_use]
     pub fn id_fields(&self) -> &[Field] {
         self.0.id.fields()
+    }
+
+    /// The ids of all events whose key has listed values, if those are at most `most`. `listed` gives the values of the column
+    /// in a place, as texts.
+    pub fn ids_of_keys<'v>(
+        &self,
+        columns: &Columns,
+        listed: impl Fn(usize) -> Option<&'v BTreeSet<String>>,
+        most: usize,
+    ) -> Option<Vec<String>> {
+        self.0.id.of_keys(columns, listed, most)
     }
 
     /// Which times its events get.

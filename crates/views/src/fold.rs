@@ -39,9 +39,9 @@ pub fn fold_views(
         Scope::Compact(terms) => with_input(plan, columns, request, |input| {
             pack_events(plan, columns, terms, input, worker)
         }),
-        Scope::Find(probes, end) => with_input(plan, columns, request, |input| {
-            find_ids(columns, probes, *end, input, worker)
-        }),
+        Scope::Find(wanted) => {
+            with_input(plan, columns, request, |input| find_ids(columns, wanted, input, worker))
+        }
         Scope::New { .. } | Scope::Panes(_) | Scope::Keys(..) => {
             let all = fold_slots(plan, columns, views, request, worker)?.into_iter();
             Ok(all.map(|(slot, folded)| (slot, folded.encode())).collect())

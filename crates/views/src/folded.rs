@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cortado_protocol::epochs::Epochs;
-use cortado_protocol::outbox::{Position, Probe};
 use cortado_protocol::stream::Place;
 use cortado_protocol::view::{BatchSet, MIXED_KEYS, ViewId};
 use cortado_protocol::{Edge, frame};
+use cortado_stream::Wanted;
 use cortado_stream::compaction::PartTerms;
 use cortado_stream::{Conflict, Cut};
 use serde::{Deserialize, Serialize};
@@ -64,8 +64,8 @@ pub enum Scope {
     Panes(BTreeSet<i64>),
     /// All events. The answer has them as blocks, and no views.
     Compact(PartTerms),
-    /// No events: the ids of these new ones are looked up, before a place of the outbox.
-    Find(Vec<Probe>, Option<Position>),
+    /// No events: ids are looked up.
+    Find(Wanted),
     /// Like [`Scope::Panes`], but the views that are listed have only the states of these keys, and no failures.
     Keys(BTreeSet<i64>, KeysByView),
     /// The events at these places. The answer is only their [`KeysByView`].

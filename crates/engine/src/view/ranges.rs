@@ -6,8 +6,8 @@ use std::ops::Range;
 use cortado_expr::{NodeId, Op, fuel};
 use cortado_logical::{ColumnId, Logical, Relation, Scalars, StreamTable, Table, ViewTable};
 use cortado_protocol::view::{ALL_TIMES, KeyRange};
-use cortado_types::instant;
-use cortado_types::wire::put_nullable;
+use cortado_types::wire::{Cell, Reader, put_nullable};
+use cortado_types::{Type, instant};
 
 use crate::keys::equated_to;
 
@@ -17,11 +17,15 @@ const PREFIX_BYTES: usize = 64 << 10;
 /// Encoded values of one key, or of the first keys.
 type Prefixes = BTreeSet<Vec<u8>>;
 
+/// By the place of a stream's column, the only values that are needed of it, as texts.
+type Listed = BTreeMap<usize, BTreeSet<String>>;
+
 /// For each view and stream that an optimized plan scans, by its name, one range that serves all these scans.
 #[derive(Debug, Default)]
 pub struct Ranges {
     keys: BTreeMap<String, KeyRange>,
     times: BTreeMap<String, Range<i64>>,
+    listed: BTreeMap<String, Listed>,
     /// The places of the columns that are read of each stream and view.
     columns: BTreeMap<String, BTreeSet<usize>>,
 }
@@ -52,6 +56,12 @@ impl Ranges {
         self.times.get(stream).cloned().unwrap_or(ALL_TIMES)
     }
 
+    /// The values that the needed events of a stream have in a column of texts, integers or UUIDs, if they are listed.
+    #[must_use]
+    pub fn listed(&self, stream: &str, place: usize) -> Option<&BTreeSet<String>> {
+        self.listed.get(stream)?.get(&place)
+    }
+
     /// Whether the column with this place is read of a stream or a view.
     #[must_use]
     pub fn has_column(&self, name: &str, place: usize) -> bool {
@@ -70,7 +80,10 @@ impl Ranges {
                     let scan = Filtered { columns, conditions, scalars };
                     match &plan.tables[*table] {
                         Table::View(view) => ranges.add_keys(&view.name, scan.keys(view)),
-                        Table::Stream(stream) => ranges.add_times(&stream.name, scan.times(stream)),
+                        Table::Stream(stream) => {
+                            ranges.add_times(&stream.name, scan.times(stream));
+                            ranges.add_listed(&stream.name, scan.texts(stream));
+                        }
                         Table::Stored(_) => continue,
                     }
                     let read = ranges.columns.entry(plan.tables[*table].name().to_owned());
@@ -107,6 +120,14 @@ impl Ranges {
         let all = self.times.entry(stream.to_owned()).or_insert(times.clone());
         *all = all.start.min(times.start)..all.end.max(times.end);
     }
+
+    fn add_listed(&mut self, stream: &str, mut listed: Listed) {
+        if let Some(mut earlier) = self.listed.remove(stream) {
+            listed
+                .retain(|place, all| earlier.remove(place).map(|more| all.extend(more)).is_some());
+        }
+        self.listed.insert(stream.to_owned(), listed);
+    }
 }
 
 fn is_short<'v>(values: impl Iterator<Item = &'v Vec<u8>>) -> bool {
@@ -141,6 +162,26 @@ impl Filtered<'_> {
         let (least, greatest) = self.bounds(place);
         let start = if least == i64::MIN { ALL_TIMES.start } else { instant::to_unix_ms(least) };
         start..if greatest == i64::MAX { ALL_TIMES.end } else { instant::to_unix_ms(greatest) + 1 }
+    }
+
+    fn texts(&self, stream: &StreamTable) -> Listed {
+        let texts = |place: usize| {
+            let ty = stream.columns.get(place)?.ty;
+            if !matches!(ty, Type::Text | Type::Int | Type::Uuid) {
+                return None;
+            }
+            let text = |value: &Vec<u8>| {
+                let (mut value, mut text) = (Reader(value), Vec::new());
+                value.present().ok()?;
+                match value.cell(ty.is_bytes()).ok()? {
+                    Cell::Number(number) => ty.write(number, &mut text),
+                    Cell::Text(bytes) => text.extend(bytes),
+                }
+                String::from_utf8(text).ok()
+            };
+            self.values(place).filter(|values| is_short(values.iter()))?.iter().map(text).collect()
+        };
+        self.columns.iter().filter_map(|(_, place)| Some((*place, texts(*place)?))).collect()
     }
 
     fn column(&self, place: usize) -> Option<ColumnId> {

@@ -282,7 +282,9 @@ pub(crate) async fn add_stream(
     sources.catalog.streams.insert(name.to_owned(), table);
     let retention_ms =
         schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
-    sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms });
+    sources
+        .streams
+        .insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms, schema });
     Ok(true)
 }
 

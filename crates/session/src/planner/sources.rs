@@ -9,16 +9,18 @@ use cortado_engine::sql::{Catalog, Hosted, StoredTable};
 use cortado_engine::view::{Having, Ranges};
 use cortado_protocol::JobId;
 use cortado_protocol::catalog::NameId;
+use cortado_protocol::outbox::PROBES;
 use cortado_protocol::view::{KeyRange, LookUp, PageRequest, Snapshot, ViewRequest, ViewResponse};
 use cortado_sdk::Error;
 
 use super::{copies, gaps};
 use crate::listener::{Event, Listener};
 use crate::shared::Reach;
+use crate::streams::outbox;
 use crate::system::Known;
 use crate::tables::Table;
 use crate::transaction::stored_snapshot;
-use crate::views::named::{NamedStream, OpenView};
+use crate::views::named::{NamedStream, OpenView, StreamSchema};
 use crate::views::pages::Pages;
 use crate::views::{late, requests};
 use crate::{StatementContext, Transaction};
@@ -105,6 +107,21 @@ pub(crate) struct StreamSource {
     pub(crate) schema_set: u32,
     /// How long it keeps its events, if a time limits that.
     pub(crate) retention_ms: Option<i64>,
+    pub(crate) schema: StreamSchema,
+}
+
+impl StreamSource {
+    /// The ids of the events that a plan needs under a name, if it lists them and the stream can tell their times.
+    fn ids(&self, name: &str, ranges: &Ranges) -> Option<Vec<String>> {
+        let StreamSchema { plan, columns, .. } = &self.schema;
+        if plan.has_horizon() || !plan.has_columns() || !self.stream.is_running() {
+            return None;
+        }
+        // The id is the first hidden column.
+        let ids =
+            ranges.listed(name, columns.iter().len()).map(|ids| ids.iter().cloned().collect());
+        ids.or_else(|| plan.ids_of_keys(columns, |place| ranges.listed(name, place), PROBES))
+    }
 }
 
 impl Sources {
@@ -174,12 +191,20 @@ impl Sources {
         rows: ViewRows,
     ) -> Result<Option<Read>, Error> {
         self.views.values().try_for_each(|view| txn.check_views_of(view.named.stream.job()))?;
-        if cx.needs_one_moment() {
+        let mut ids = self.listed_ids(txn, ranges);
+        if cx.needs_one_moment() || !ids.is_empty() {
             txn.pin(&self.all_streams()).await?;
         }
         let (mut pages, mut taken) = (BTreeMap::new(), Vec::new());
         for (job, stream) in self.all_streams() {
-            let (times, mut found) = (self.times_of(job, ranges), None);
+            let (mut times, mut found) = (self.times_of(job, ranges), None);
+            // The search comes after the pin, so it has all its events. After a checkpoint, no pin is narrowed.
+            if let Some(ids) = ids.remove(&job).filter(|_| txn.has_pin(job)) {
+                let of_ids = outbox::times_of(&*txn.remote()?.port, job, ids).await?;
+                let both = times.start.max(of_ids.start)..times.end.min(of_ids.end);
+                // An empty range narrows no pin.
+                times = if both.is_empty() { 0..1 } else { both };
+            }
             let is_look_up = self.views_of(job).all(|(name, _)| ranges.is_by_key(name));
             if times.is_empty() && is_look_up {
                 found = self.snapshot(txn, cx, &stream, &Reach::Keys).await?;
@@ -216,6 +241,18 @@ impl Sources {
             .values_mut()
             .try_for_each(|table| txn.add_own_events(table.job, &mut table.cut))?;
         Ok(Some(Read { cuts: taken, pages }))
+    }
+
+    /// The ids of the needed events, for the streams of which a plan lists them.
+    fn listed_ids(&self, txn: &Transaction, ranges: &Ranges) -> BTreeMap<JobId, Vec<String>> {
+        let ids = |job: JobId| {
+            if txn.has_own_events(job) || self.events_of(job).any(|(name, _)| self.hides(name)) {
+                return None;
+            }
+            let by_name = self.events_of(job).map(|(name, source)| source.ids(name, ranges));
+            Some((job, by_name.collect::<Option<Vec<_>>>()?.concat()))
+        };
+        self.streams.values().filter_map(|source| ids(source.stream.job())).collect()
     }
 
     /// Fails if a row that is read of a stream's views lacks an event. A `DELETE` from a view needs only the keys.

@@ -1,7 +1,7 @@
 //! Turns the rows of a statement's query into checked events.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use cortado_engine::sql::SqlState;
 use cortado_engine::zoned::{self, TimeZone};
@@ -92,8 +92,6 @@ pub(crate) struct Events {
     /// The `now()` of their transaction, and when they are checked, in milliseconds since the Unix epoch.
     pub(crate) arrival_ms: i64,
     pub(crate) now_ms: i64,
-    /// What a visit has given, if they are few.
-    pub(crate) made: Arc<OnceLock<Vec<Event>>>,
 }
 
 /// Why a row gives no event.
@@ -162,21 +160,6 @@ impl Events {
         &self,
         mut take: impl FnMut(Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        if self.are_few() && self.made.get().is_none() {
-            let mut all = Vec::new();
-            self.make(&mut |event| {
-                all.push(event);
-                Ok(())
-            })?;
-            self.made.get_or_init(|| all);
-        }
-        match self.made.get() {
-            Some(all) => all.iter().cloned().try_for_each(take),
-            None => self.make(&mut take),
-        }
-    }
-
-    fn make(&self, mut take: &mut dyn FnMut(Event) -> Result<(), Error>) -> Result<(), Error> {
         let (mut number, mut before) = (0_u64, None::<Event>);
         for rows in &self.results {
             let writer = Writer::new(self, rows)?;

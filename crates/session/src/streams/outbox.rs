@@ -1,6 +1,7 @@
 //! The requests of a transaction to the coordinator of a stream.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use cortado_engine::blocks::pack_text;
@@ -9,6 +10,7 @@ use cortado_protocol::client::{ClientRequest, ClientResponse};
 use cortado_protocol::outbox::{Found, OutboxRequest, PROBES, Position, Probe, StoredEvents};
 use cortado_protocol::part::BlockRequest;
 use cortado_protocol::stream::{StreamRequest, StreamResponse};
+use cortado_protocol::view::ALL_TIMES;
 use cortado_protocol::{JobId, client_key};
 use cortado_sdk::{Error, Reply, terms};
 use futures_util::future::try_join_all;
@@ -16,7 +18,7 @@ use futures_util::future::try_join_all;
 use super::lines::{NewEvents, Taken};
 use crate::Port;
 
-/// Blocks that are stored at the same time.
+/// Blocks that are stored, or searches that are asked for, at the same time.
 const AT_ONCE: usize = 4;
 /// Most bytes of the ids in one request.
 const PROBE_BYTES: usize = 1 << 20;
@@ -89,17 +91,47 @@ pub(crate) async fn find(
     end: Option<Position>,
     probes: &[Probe],
 ) -> Result<BTreeMap<usize, Taken>, Error> {
+    let Found { taken, deleted, .. } = search(port, stream, end, probes).await?;
+    let mut all = BTreeMap::new();
+    for (indexes, by) in [(taken, Taken::ByEvent), (deleted, Taken::ByTombstone)] {
+        all.extend(indexes.into_iter().map(|index| (index as usize, by)));
+    }
+    Ok(all)
+}
+
+/// Times that include those of all events with some ids, in a stream without a horizon.
+pub(crate) async fn times_of(
+    port: &dyn Port,
+    stream: JobId,
+    ids: Vec<String>,
+) -> Result<Range<i64>, Error> {
+    let probes = Vec::from_iter(ids.into_iter().map(|id| Probe { id, at_ms: 0 }));
+    match search(port, stream, None, &probes).await {
+        Ok(found) => Ok(found.times.unwrap_or_default()),
+        Err(Error::NotFound(_) | Error::Ended(_)) => Ok(ALL_TIMES),
+        Err(error) => Err(error),
+    }
+}
+
+async fn search(
+    port: &dyn Port,
+    stream: JobId,
+    end: Option<Position>,
+    probes: &[Probe],
+) -> Result<Found, Error> {
     let longest = probes.iter().map(|probe| probe.id.len()).max().unwrap_or(0);
-    let (mut all, at_once) = (BTreeMap::new(), (PROBE_BYTES / (longest + 16)).clamp(1, PROBES));
-    for (at, probes) in probes.chunks(at_once).enumerate() {
-        let find = OutboxRequest::Find { query: terms::random(), end, probes: probes.to_vec() };
-        let (ClientResponse::Stream(StreamResponse::Found(Found { taken, deleted })), _) =
-            port.ask(request(stream, find)).await?
-        else {
-            return Err(Error::unexpected());
-        };
-        for (indexes, by) in [(taken, Taken::ByEvent), (deleted, Taken::ByTombstone)] {
-            all.extend(indexes.into_iter().map(|index| (at * at_once + index as usize, by)));
+    let (mut all, most) = (Found::default(), (PROBE_BYTES / (longest + 16)).clamp(1, PROBES));
+    let mut firsts = (0..).step_by(most);
+    for probes in probes.chunks(AT_ONCE * most) {
+        let finds = Vec::from_iter(probes.chunks(most).map(|probes| {
+            let find = OutboxRequest::Find { query: terms::random(), end, probes: probes.to_vec() };
+            port.ask(request(stream, find))
+        }));
+        for ((response, _), first) in try_join_all(finds).await?.into_iter().zip(&mut firsts) {
+            let ClientResponse::Stream(StreamResponse::Found(found)) = response else {
+                return Err(Error::unexpected());
+            };
+            all.add(first, found);
         }
     }
     Ok(all)

@@ -43,6 +43,11 @@ impl Transaction {
         Ok(())
     }
 
+    /// Whether the earlier statements of this transaction have written to a stream.
+    pub(crate) fn has_own_events(&self, stream: JobId) -> bool {
+        self.visible.contains_key(&stream)
+    }
+
     /// Lets a scan of a stream see what the earlier statements of this transaction have written.
     pub(crate) fn add_own_events(&self, stream: JobId, cut: &mut StreamCut) -> Result<(), Error> {
         let Some(NewEvents { stream, lines, .. }) = self.visible.get(&stream) else {

@@ -104,6 +104,10 @@ impl Transaction {
         Ok(())
     }
 
+    pub(crate) fn has_pin(&self, stream: JobId) -> bool {
+        self.pins.contains_key(&stream)
+    }
+
     /// The time before which the pinned cut of a stream has no events.
     pub(crate) fn retired_ms(&self, stream: JobId) -> Option<i64> {
         self.pins.get(&stream)?.from_ms

@@ -5,7 +5,6 @@
 
 use cortado_engine::Scratch;
 use cortado_protocol::epochs::Epochs;
-use cortado_protocol::outbox::Probe;
 use cortado_protocol::view::BatchSet;
 
 use super::batch_index::BatchIndex;
@@ -59,12 +58,12 @@ impl<'d> Dedup<'d> {
     }
 
     /// Also looks for some ids that no added event has.
-    pub(crate) fn seek(&mut self, ids: &[Probe]) {
-        self.wanted = ids.iter().map(|probe| IdHash::of(&probe.id)).collect();
+    pub(crate) fn seek<'i>(&mut self, ids: impl Iterator<Item = &'i str>) {
+        self.wanted = ids.map(IdHash::of).collect();
     }
 
     /// The sorted events and corrections with an id.
-    pub(crate) fn sightings(&self, id: &str) -> impl Iterator<Item = &Sighting> {
+    pub(crate) fn sightings(&self, id: &str) -> impl Iterator<Item = &Sighting> + Clone {
         let id = IdHash::of(id);
         let rest = &self.events[self.events.partition_point(|seen| seen.event.id < id)..];
         rest.iter().map(|seen| &seen.event).take_while(move |event| event.id == id)

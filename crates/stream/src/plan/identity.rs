@@ -1,6 +1,7 @@
 //! The ids of events. From rules 3 on, the id has the value of each typed column of the key, not its spelling.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use cortado_engine::view::ValueReader;
@@ -9,7 +10,7 @@ use cortado_json::{Node, Plain};
 use cortado_protocol::{Rules, content_hash};
 use toml::Value;
 
-use super::columns::{Column, named};
+use super::columns::{Column, Columns, named};
 use super::field::{Field, Reading};
 use crate::defect::Defect;
 use crate::row_id::push_segment;
@@ -138,6 +139,43 @@ impl EventId {
             }
         }
         Ok(())
+    }
+
+    /// See [`StreamPlan::ids_of_keys`](super::StreamPlan::ids_of_keys).
+    pub(crate) fn of_keys<'v>(
+        &self,
+        columns: &Columns,
+        listed: impl Fn(usize) -> Option<&'v BTreeSet<String>>,
+        most: usize,
+    ) -> Option<Vec<String>> {
+        if self.fields.is_empty() || self.may_be_spelled() {
+            return None;
+        }
+        let (mut ids, mut buffer) = (vec![String::new()], Vec::new());
+        for (at, (field, reader)) in self.fields.iter().zip(&self.readers).enumerate() {
+            // In a column of another type, one value could have several ids.
+            let is_part = |(_, column): &(usize, &Column)| {
+                column.field.path() == field.path()
+                    && (column.ty() == Type::Text
+                        || reader.as_ref().is_some_and(|reader| reader.ty() == column.ty()))
+            };
+            let values =
+                columns.iter().enumerate().filter(is_part).find_map(|(place, _)| listed(place))?;
+            if ids.len() * values.len() > most {
+                return None;
+            }
+            let mut longer = Vec::new();
+            for value in values {
+                let typed = self.value_of(at, value.as_bytes(), &mut buffer);
+                let part = typed.map_or_else(|| canonical(value), Cow::Borrowed);
+                longer.extend(ids.iter().cloned().map(|mut id| {
+                    push_segment(&mut id, &part, at + 1 == self.fields.len());
+                    id
+                }));
+            }
+            ids = longer;
+        }
+        Some(ids)
     }
 
     /// The id under rules 3 of an event that has this id under rules 2.

@@ -116,6 +116,10 @@ pub(super) fn responses() -> [ClientResponse; 6] {
         ClientResponse::Room(3),
         ClientResponse::Time(cortado_protocol::time::ClusterTime::of(7, [9], 3)),
         ClientResponse::Decided(Verdict::Stale, 2),
-        ClientResponse::Stream(StreamResponse::Found(Found { taken: vec![2], deleted: vec![2] })),
+        ClientResponse::Stream(StreamResponse::Found(Found {
+            taken: vec![2],
+            deleted: vec![2],
+            times: Some(5..9),
+        })),
     ]
 }

@@ -55,20 +55,7 @@ pub(crate) async fn changed_stream(
     check_target(run, stream.target()).await?;
     stream.check_running()?;
     let validator = validator_of(run, port, &stream).await?;
-    let lines = run.txn.pending_lines(stream.job(), validator.set)?;
-    let lines = lines.unwrap_or_else(|| Lines::new(run.cx.folder(), &validator.schema.plan));
-    let mut returned = None;
-    if run.cx.statement().and_then(Statement::returning).is_some() {
-        returned = Some(new_part(run, validator.schema.columns.typed()).await?);
-    }
-    Ok(Some(ChangedStream {
-        stream,
-        validator,
-        earlier: lines.events,
-        lines,
-        returned,
-        checked_at_ms: i64::MIN,
-    }))
+    ChangedStream::begin(run, stream, validator).await.map(Some)
 }
 
 /// The catalog names the newest schema set of a stream with an open outbox, so most statements need no request for it.
@@ -134,6 +121,22 @@ pub(super) fn into_table(
 }
 
 impl ChangedStream {
+    /// A stream to which the statement has written nothing.
+    pub(super) async fn begin(
+        run: &mut Run<'_>,
+        stream: NamedStream,
+        validator: Arc<Validator>,
+    ) -> Result<Self, Error> {
+        let lines = run.txn.pending_lines(stream.job(), validator.set)?;
+        let lines = lines.unwrap_or_else(|| Lines::new(run.cx.folder(), &validator.schema.plan));
+        let mut returned = None;
+        if run.cx.statement().and_then(Statement::returning).is_some() {
+            returned = Some(new_part(run, validator.schema.columns.typed()).await?);
+        }
+        let earlier = lines.events;
+        Ok(Self { stream, validator, earlier, lines, returned, checked_at_ms: i64::MIN })
+    }
+
     /// Rows as events of this stream that arrive now.
     pub(super) fn events(&self, run: &Run<'_>, results: Vec<Arc<Rows>>, form: Form) -> Events {
         Events {
@@ -143,7 +146,6 @@ impl ChangedStream {
             zone: run.cx.env.variables.zone(),
             arrival_ms: run.txn.now().as_millis() as i64,
             now_ms: now_ms(),
-            made: Arc::default(),
         }
     }
 

@@ -21,6 +21,8 @@ use crate::{Answer, Run};
 
 /// The name under which queries read the new events of an upsert.
 const NEW: &str = "\0new events";
+/// Its queries list the ids of at most so many.
+const LISTED_IDS: usize = 100;
 
 pub(crate) async fn correct_events(
     run: &mut Run<'_>,
@@ -57,16 +59,17 @@ pub(super) async fn upsert(
         new_part(run, schema.columns.typed().into_iter().chain(hidden_columns()).collect()).await?;
     let new = blocking(move || {
         let mut packer = Packer::new(&mut new, &events.validator.schema.columns)?;
-        let mut times = [i64::MAX, i64::MIN];
+        let (mut times, mut ids) = ([i64::MAX, i64::MIN], Vec::new());
         events.visit(|event| {
             times = [times[0].min(event.target.at_ms), times[1].max(event.target.at_ms)];
+            ids.extend((ids.len() <= LISTED_IDS).then(|| event.target.id.clone()));
             packer.push(&event)
         })?;
         packer.flush()?;
         drop(packer);
-        Ok((new, times))
+        Ok((new, times, ids))
     });
-    let (new, times) = new.await?;
+    let (new, times, ids) = new.await?;
     let sources = BTreeMap::from([(NEW.to_owned(), into_table(run, NEW, new).stored())]);
     let run = &mut run.reading(&sources);
     let (name, alias, usual) =
@@ -89,6 +92,7 @@ pub(super) async fn upsert(
         "{id} = {old_id} AND {old_time} - {time} BETWEEN -{horizon_ms} AND coalesce({old_horizon}, {usual})"
     );
     let meet = meet + &near(schema, &alias, times).unwrap_or_default();
+    let meet = meet + &among(&old_id, &ids).unwrap_or_default();
     let old = format!("{} AS {}", quoted(&format!("{EVENTS_OF}{name}")), quoted(&alias));
     let (events, row) = (format!("count({old_id})"), format!("{id}, {time}, {horizon}, {line}"));
     let unmatched = format!(
@@ -154,6 +158,13 @@ fn near(schema: &StreamSchema, alias: &str, [first, last]: [i64; 2]) -> Option<S
         from?,
         to?
     ))
+}
+
+/// The same for the panes that have none of a few ids.
+fn among(column: &str, ids: &[String]) -> Option<String> {
+    let texts = Vec::from_iter(ids.iter().map(|id| format!("'{}'", id.replace('\'', "''"))));
+    ((1..=LISTED_IDS).contains(&ids.len()) && !ids.iter().any(|id| id.contains('\0')))
+        .then(|| format!(" AND {column} IN ({})", texts.join(", ")))
 }
 
 fn hidden_of(alias: &str) -> [String; 4] {

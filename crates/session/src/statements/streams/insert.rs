@@ -1,11 +1,13 @@
 //! `INSERT` into a stream. It looks its keys up, so that it stores only new events.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use cortado_engine::Field;
 use cortado_engine::sql::{
     Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, Work, describe,
 };
+use cortado_protocol::outbox::Probe;
 use cortado_sdk::{Error, terms};
 use cortado_stream::Column;
 
@@ -15,11 +17,11 @@ use super::files::{target_by_name, target_column};
 use crate::context::input::Input;
 use crate::context::work::work_of;
 use crate::planner::sources::EVENTS_OF;
-use crate::streams::events::{Effect, Events, Form};
-use crate::streams::lines::Taken;
+use crate::streams::events::{Effect, Event, Events, Form, INDEXED, too_many};
+use crate::streams::lines::{Lines, Taken};
 use crate::transaction::stored_snapshot::EventForm;
 use crate::views::named::StreamSchema;
-use crate::{Answer, Kind, Rows, Run, StatementContext};
+use crate::{Answer, Kind, Rows, Run, StatementContext, lock};
 
 pub(crate) async fn insert_events(
     run: &mut Run<'_>,
@@ -68,32 +70,56 @@ async fn insert_new(
     events: Events,
     insert: &Insert,
 ) -> Result<ChangedStream, Error> {
-    let probes = events.clone().work(|events| events.probes(|_| true));
-    let taken = run.txn.taken_ids(&changed.stream, &probes.await?).await?;
+    // Most keys are new, so the events are written as if all were, and once more if that was wrong.
+    let (probes, mut admit) =
+        (Arc::new(Mutex::new(Vec::new())), admitting(&changed, insert, [].into()));
+    let noted = Arc::clone(&probes);
+    let note = move |lines: &Lines, event: &mut Event| {
+        let mut probes = lock(&noted);
+        probes.push(Probe { id: event.target.id.clone(), at_ms: event.target.at_ms });
+        if probes.len() as u64 <= INDEXED { admit(lines, event) } else { Err(too_many()) }
+    };
+    let changed = changed.write(events.clone(), note).await?;
+    let probes = std::mem::take(&mut *lock(&probes));
+    let taken = run.txn.taken_ids(&changed.stream, &probes).await?;
+    if taken.is_empty() {
+        return Ok(changed);
+    }
+    let (stream, validator) = (changed.stream.clone(), Arc::clone(&changed.validator));
+    drop((changed, probes));
+    let changed = ChangedStream::begin(run, stream, validator).await?;
+    let admit = admitting(&changed, insert, taken);
+    changed.write(events, admit).await
+}
+
+/// Decides of each row in turn whether it is written, given the rows whose keys are `taken` in the stream.
+fn admitting(
+    changed: &ChangedStream,
+    insert: &Insert,
+    taken: BTreeMap<usize, Taken>,
+) -> impl FnMut(&Lines, &mut Event) -> Result<bool, Error> + Send + use<> {
     let (skips, returns) = (insert.on_conflict.is_some(), insert.returning.is_some());
     let (validator, mut row) = (Arc::clone(&changed.validator), 0);
-    changed
-        .write(events, move |lines, event| {
-            let own = lines.taken(&event.target.id, validator.horizon(&event.target))?;
-            let taken = own.or(taken.get(&row).copied());
-            row += 1;
-            if returns || taken.is_some() {
-                event.effect = Effect::Outranks;
-            }
-            match taken {
-                // So no retry undoes a refund or an erasure.
-                Some(_) if skips => Ok(false),
-                None | Some(Taken::ByTombstone) => Ok(true),
-                Some(Taken::ByEvent) => {
-                    let message = format!(
-                        "row {row}: the stream has an event with this key; nothing was stored. ON CONFLICT DO \
+    move |lines, event| {
+        let own = lines.taken(&event.target.id, validator.horizon(&event.target))?;
+        let taken = own.or(taken.get(&row).copied());
+        row += 1;
+        if returns || taken.is_some() {
+            event.effect = Effect::Outranks;
+        }
+        match taken {
+            // So no retry undoes a refund or an erasure.
+            Some(_) if skips => Ok(false),
+            None | Some(Taken::ByTombstone) => Ok(true),
+            Some(Taken::ByEvent) => {
+                let message = format!(
+                    "row {row}: the stream has an event with this key; nothing was stored. ON CONFLICT DO \
                          NOTHING skips such rows"
-                    );
-                    Err(Error::coded(SqlState::UNIQUE, message))
-                }
+                );
+                Err(Error::coded(SqlState::UNIQUE, message))
             }
-        })
-        .await
+        }
+    }
 }
 
 /// Computes the rows of the statement.
