@@ -39,7 +39,8 @@ def run_on(host: int, *command: str, stdin: str = "") -> str:
 def event() -> str:
     number = next(IDS)
     head = {"source": "gateway", "id": str(number), "time": NOW, "type": "prompt"}
-    return json.dumps({**head, "subject": f"customer-{number % 1000}", "data": {"model": "small", "tokens": 1}})
+    data = {"model": "small", "tokens": 1, "price": 0.001}
+    return json.dumps({**head, "subject": f"customer-{number % 1000}", "data": data})
 
 
 def post_all(host: int, token: str, path: str, bodies: list[str]) -> list[float]:
