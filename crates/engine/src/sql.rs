@@ -25,7 +25,7 @@ pub use cortado_sql::{
     TABLE_FILE, TEMPORARY, TableChange, Target, TargetColumn, Unprepared, Variables, ViewChange,
     With, WithPart, Work, Write, add_check, bytes_beside_rows, describe, function_names,
     may_have_effects, names_rows, next_value_of, outline, parameters_in, parse, quoted, quoted_key,
-    relation_named, respelled, rounds_interval, rows_stay, shape,
+    quoted_text, relation_named, respelled, rounds_interval, rows_stay, shape,
 };
 pub use cortado_types::{Choice, Context, Diagnostic, Dialect, Language, Settings, SqlState};
 

@@ -10,7 +10,7 @@ mod table;
 
 use std::time::Duration;
 
-use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, quoted};
+use cortado_engine::sql::{HIDDEN, Query, SqlState, Statement, quoted, quoted_text};
 use cortado_protocol::{content_hash, wide_hash};
 use cortado_sdk::Error;
 use serde_json::json;
@@ -108,7 +108,7 @@ pub(crate) async fn recall(run: &mut Run<'_>, at: usize) -> Result<Option<Answer
 pub(crate) async fn remember(run: &mut Run<'_>, at: usize, answers: &Answers) -> Result<(), Error> {
     let Some(answers) = answers.to_text()? else { return Ok(()) };
     let Some(([id, script], mut table)) = keyed_request(run).await? else { return Ok(()) };
-    let answers = answers.replace('\'', "''");
+    let answers = quoted_text(&answers);
     let load = run.runner.intake.load.filter(|_| !run.cx.is_in_block);
     let job = load.map(|load| load.job().to_string()).unwrap_or_default();
     let made = run.txn.time().await?.latest_ms / 1_000;
@@ -116,7 +116,7 @@ pub(crate) async fn remember(run: &mut Run<'_>, at: usize, answers: &Answers) ->
     let named = changed.iter().filter(|(_, name)| !name.contains(HIDDEN));
     let marks = Vec::from_iter(named.map(|(id, name)| mark(*id, name))).join(" ");
     let row = Query::generated(format!(
-        "VALUES ('{id}', '{script}', {at}, {made}, '{answers}', '{job}', '{marks}')"
+        "VALUES ('{id}', '{script}', {at}, {made}, {answers}, '{job}', '{marks}')"
     ));
     let step = table.new_rows(Default::default(), Vec::new(), row);
     let written = run.aside().write(&mut table, step).await?;

@@ -52,7 +52,7 @@ pub use self::grants::{
     CURRENT_USER, Destination, EVERYONE, Grant, Granted, Privileges, RoleChange, SchemaChange,
 };
 pub use self::outline::{OUTLINE_BYTES, outline};
-pub use self::query::{Query, quoted, quoted_key, rows_stay};
+pub use self::query::{Query, quoted, quoted_key, quoted_text, rows_stay};
 pub use self::sequences::{Generated, Numbering, SequenceOptions};
 pub use self::shape::shape;
 pub use self::spec::{Origin, StreamTarget, Target, TargetColumn, Work, Write};

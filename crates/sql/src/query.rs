@@ -43,6 +43,11 @@ pub fn quoted(name: &str) -> String {
     ["\"", &name.replace('"', "\"\""), "\""].concat()
 }
 
+/// A text as SQL writes it in single quotes.
+pub fn quoted_text(text: &str) -> String {
+    ["'", &text.replace('\'', "''"), "'"].concat()
+}
+
 /// A name as statements have it, maybe behind its schema, as SQL.
 pub fn quoted_key(name: &str) -> String {
     match name.split_once('.').filter(|_| !name.contains(':')) {

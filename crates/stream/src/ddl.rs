@@ -3,6 +3,7 @@
 use cortado_engine::CompileError;
 use cortado_engine::sql::{
     Check, NewStream, Parameter, Setting, StreamChange, StreamColumn, add_check, quoted,
+    quoted_text,
 };
 use cortado_engine::view::EventColumn;
 use cortado_protocol::stream::SchemaFile;
@@ -122,9 +123,9 @@ fn column_text(table: &ColumnTable, column: &Column) -> String {
     let (ColumnTable { name, path, format, zone, default, .. }, required) =
         (table, column.is_required());
     let details = [
-        path.as_ref().map(|path| format!(" AS ({})", literal(path))),
-        format.as_ref().map(|format| format!(" FORMAT {}", literal(format))),
-        zone.as_ref().map(|zone| format!(" ZONE {}", literal(zone))),
+        path.as_ref().map(|path| format!(" AS ({})", quoted_text(path))),
+        format.as_ref().map(|format| format!(" FORMAT {}", quoted_text(format))),
+        zone.as_ref().map(|zone| format!(" ZONE {}", quoted_text(zone))),
         required.then(|| " NOT NULL".to_owned()),
         (!required && default.is_none() && column.ty().is_number()).then(|| " NULL".to_owned()),
         default.as_ref().map(|default| format!(" DEFAULT {default}")),
@@ -137,16 +138,12 @@ fn column_text(table: &ColumnTable, column: &Column) -> String {
 #[must_use]
 pub fn with_options(options: &Table) -> String {
     let option = |(key, value): (_, &Value)| {
-        format!("{key} = {}", value.as_str().map_or_else(|| value.to_string(), literal))
+        format!("{key} = {}", value.as_str().map_or_else(|| value.to_string(), quoted_text))
     };
     match Vec::from_iter(options.iter().map(option)).join(", ") {
         all if all.is_empty() => all,
         all => format!(" WITH ({all})"),
     }
-}
-
-fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// The files of the schema set that follows `files` with a change. `views` has the name and the

@@ -12,7 +12,7 @@ use cortado_protocol::client::{ClientError, ClientResponse, ErrorKind};
 use cortado_protocol::job::JobEntry;
 use cortado_protocol::stream::{SchemaFile, StreamResponse, Vacuum};
 use cortado_protocol::view::{Acknowledgement, VIEWS, ViewId, ViewRequest, ViewResponse, ViewSpec};
-use cortado_protocol::{JobId, SlotSet};
+use cortado_protocol::{JobId, NodeId, SlotSet};
 use cortado_stream::{Columns, SchemaSet, StreamPlan, Webhook};
 use cortado_views::{Hosts, Manifest, Pinned};
 
@@ -21,8 +21,6 @@ use super::changes;
 use super::checks::{check_definition, check_inputs};
 use crate::barrier::{Kind, Scope};
 use crate::errors::{is_to_end, just_begun};
-use cortado_protocol::NodeId;
-
 use crate::hosts::ShardHosts;
 use crate::pages::Read;
 use crate::stream::Stream;

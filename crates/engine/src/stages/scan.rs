@@ -105,10 +105,10 @@ impl Scanner<'_> {
         let mut tally = Tally::default();
         for source in &self.scan.sources {
             let Source::Load { load, owner } = source else { continue };
-            let (planned, hints) =
-                (self.scan.spans_in(load), Vec::from_iter(pushdown.predicates().cloned()));
+            let mut spans = self.scan.spans_in(load);
+            let planned = spans.len();
             let placed = |at: usize| load.place(columns[at], self.scan.columns);
-            let hints = Vec::from_iter(hints.iter().filter_map(|hint| hint.moved(placed)));
+            let hints = Vec::from_iter(pushdown.predicates().filter_map(|hint| hint.moved(placed)));
             let mut passing = |number, head: &Head, rows: Range<usize>, read: ReadColumn<'_>| {
                 let column = |at: usize| match self.place(load, head, columns[at]) {
                     Some(place) => read(place, fields[at].ty),
@@ -121,7 +121,7 @@ impl Scanner<'_> {
             };
             self.batches.for_each(*source, &mut |held| {
                 self.space.between()?;
-                let mut spans = planned.clone();
+                spans.truncate(planned);
                 spans.extend(hints.iter().filter_map(Predicate::span));
                 let chunk = match held {
                     Held::Ranges(number, parts) => {

@@ -280,11 +280,7 @@ pub(crate) async fn add_stream(
     let full_name = if wanted.name == stream.name { stream.full_name() } else { name };
     sources.full_names.insert(name.to_owned(), full_name.to_owned());
     sources.catalog.streams.insert(name.to_owned(), table);
-    let retention_ms =
-        schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
-    sources
-        .streams
-        .insert(name.to_owned(), StreamSource { stream, schema_set, retention_ms, schema });
+    sources.streams.insert(name.to_owned(), StreamSource { stream, schema_set, schema });
     Ok(true)
 }
 

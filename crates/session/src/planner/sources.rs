@@ -105,8 +105,6 @@ pub(crate) struct StreamSource {
     pub(crate) stream: NamedStream,
     /// The schema set that has the columns in the catalog.
     pub(crate) schema_set: u32,
-    /// How long it keeps its events, if a time limits that.
-    pub(crate) retention_ms: Option<i64>,
     pub(crate) schema: StreamSchema,
 }
 

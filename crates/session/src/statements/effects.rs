@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cortado_engine::sql::{
     Assigned, Change, Effect, Effects, Lifetime, Privileges, Query, ROW_COLUMN, Reach, SqlState,
-    Statement, may_have_effects, quoted, relation_named,
+    Statement, may_have_effects, quoted, quoted_text, relation_named,
 };
 use cortado_protocol::catalog::Keys;
 use cortado_protocol::{JobId, content_hash};
@@ -256,7 +256,7 @@ async fn current_value(
 fn set_config(run: &mut Run<'_>, name: &str, value: &str, is_local: bool) -> Result<String, Error> {
     let assigned = Assigned::new(name, Some(value))
         .map_err(|why| Error::coded(SqlState::INVALID_ARGUMENT, why.message))?;
-    let shown = format!("'{}'", assigned.value().unwrap_or_default().replace('\'', "''"));
+    let shown = quoted_text(assigned.value().unwrap_or_default());
     run.runner
         .effects
         .assigned

@@ -52,7 +52,9 @@ pub(super) async fn create_view(run: &mut Run<'_>, new: &NewView) -> Result<Answ
     }
     let spec = options::spec_of(new).map_err(|error| run.cx.script.mistake(&error))?;
     let (port, _) = run.txn.streams().await?;
-    let (draft, StreamSource { stream, retention_ms, .. }) = draft_view(run, &new.query).await?;
+    let (draft, StreamSource { stream, schema, .. }) = draft_view(run, &new.query).await?;
+    let retention_ms =
+        schema.plan.with_options(&schema.columns).map_err(Error::incomplete)?.retention_ms();
     run.txn.access().await?.check_owner(stream.target())?;
     check_new_name(run.txn, &stream, &new.name).await?;
     check_webhook(run, &stream, spec.webhook.as_ref())?;

@@ -32,6 +32,12 @@ pub(crate) fn too_many() -> Error {
     Error::coded(SqlState::LIMIT, message)
 }
 
+/// Adds an event to those whose ids are looked up.
+pub(crate) fn add_probe(probes: &mut Vec<Probe>, target: &Target) -> Result<(), Error> {
+    probes.push(Probe { id: target.id.clone(), at_ms: target.at_ms });
+    if probes.len() as u64 <= INDEXED { Ok(()) } else { Err(too_many()) }
+}
+
 /// What the rows of a query are.
 #[derive(Clone)]
 pub(crate) enum Form {
@@ -144,11 +150,11 @@ impl Events {
     /// The ids and the times of some of them.
     pub(crate) fn probes(&self, is_wanted: impl Fn(&Target) -> bool) -> Result<Vec<Probe>, Error> {
         let mut probes = Vec::new();
-        self.visit(|Event { target, .. }| {
-            probes
-                .extend(is_wanted(&target).then_some(Probe { id: target.id, at_ms: target.at_ms }));
-            if probes.len() as u64 <= INDEXED { Ok(()) } else { Err(too_many()) }
-        })?;
+        self.visit(
+            |Event { target, .. }| {
+                if is_wanted(&target) { add_probe(&mut probes, &target) } else { Ok(()) }
+            },
+        )?;
         Ok(probes)
     }
 

@@ -7,7 +7,7 @@ use sqlparser::ast::{
 use super::call::simple_name;
 use super::error::Binding;
 use super::expression::Block;
-use crate::query::quoted;
+use crate::query::{quoted, quoted_text};
 use crate::syntax;
 
 impl Block<'_, '_> {
@@ -49,7 +49,7 @@ impl Block<'_, '_> {
         let (mut row, mut members) = (Vec::new(), Vec::new());
         for column in columns {
             let value = format!("{}.{}", quoted(&column.table), quoted(&column.name));
-            members.push(format!("'{}', {value}", column.name.replace('\'', "''")));
+            members.push(format!("{}, {value}", quoted_text(&column.name)));
             row.push(value);
         }
         let (row, members) = (row.join(", "), members.join(", "));

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cortado_engine::Type;
-use cortado_engine::sql::{Assignment, Change, Insert, OnConflict, Query, SqlState, quoted};
+use cortado_engine::sql::{
+    Assignment, Change, Insert, OnConflict, Query, SqlState, quoted, quoted_text,
+};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::hidden_columns;
 use cortado_stream::parse_time;
@@ -162,7 +164,7 @@ fn near(schema: &StreamSchema, alias: &str, [first, last]: [i64; 2]) -> Option<S
 
 /// The same for the panes that have none of a few ids.
 fn among(column: &str, ids: &[String]) -> Option<String> {
-    let texts = Vec::from_iter(ids.iter().map(|id| format!("'{}'", id.replace('\'', "''"))));
+    let texts = Vec::from_iter(ids.iter().map(|id| quoted_text(id)));
     ((1..=LISTED_IDS).contains(&ids.len()) && !ids.iter().any(|id| id.contains('\0')))
         .then(|| format!(" AND {column} IN ({})", texts.join(", ")))
 }

@@ -5,7 +5,7 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 
 use cortado_engine::Type;
-use cortado_engine::sql::{Query, StreamTarget, Target, TargetColumn, Work, quoted};
+use cortado_engine::sql::{Query, StreamTarget, Target, TargetColumn, Work, quoted, quoted_text};
 use cortado_sdk::{Error, blocking};
 use cortado_stream::{Assigner, Column, Columns};
 
@@ -37,7 +37,7 @@ pub(crate) async fn write_events(
     columns: &Columns,
     to: &Path,
 ) -> Result<u64, Error> {
-    let from = format!("FROM '{}'", pattern.replace('\'', "''"));
+    let from = format!("FROM {}", quoted_text(pattern));
     let all = work_of(&Query::generated(from.clone()));
     let found = run.aside().describe_work(&all).await?.columns;
     let mut stream = StreamTarget { keeps_misfits: true, ..target_by_name(columns) };

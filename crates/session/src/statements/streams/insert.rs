@@ -7,7 +7,6 @@ use cortado_engine::Field;
 use cortado_engine::sql::{
     Declared, Insert, Query, SqlState, StoredColumn, StreamTarget, Target, Work, describe,
 };
-use cortado_protocol::outbox::Probe;
 use cortado_sdk::{Error, terms};
 use cortado_stream::Column;
 
@@ -17,7 +16,7 @@ use super::files::{target_by_name, target_column};
 use crate::context::input::Input;
 use crate::context::work::work_of;
 use crate::planner::sources::EVENTS_OF;
-use crate::streams::events::{Effect, Event, Events, Form, INDEXED, too_many};
+use crate::streams::events::{Effect, Event, Events, Form, add_probe};
 use crate::streams::lines::{Lines, Taken};
 use crate::transaction::stored_snapshot::EventForm;
 use crate::views::named::StreamSchema;
@@ -75,9 +74,8 @@ async fn insert_new(
         (Arc::new(Mutex::new(Vec::new())), admitting(&changed, insert, [].into()));
     let noted = Arc::clone(&probes);
     let note = move |lines: &Lines, event: &mut Event| {
-        let mut probes = lock(&noted);
-        probes.push(Probe { id: event.target.id.clone(), at_ms: event.target.at_ms });
-        if probes.len() as u64 <= INDEXED { admit(lines, event) } else { Err(too_many()) }
+        add_probe(&mut lock(&noted), &event.target)?;
+        admit(lines, event)
     };
     let changed = changed.write(events.clone(), note).await?;
     let probes = std::mem::take(&mut *lock(&probes));
